@@ -9,11 +9,11 @@ export const ACCESS_RULES: readonly DiagnosisRule[] = [
     title: "An application's port can be reached without going through its agent",
     why: "Callers that connect directly to the application bypass mutual TLS and access rules, and can claim any identity.",
     find: ({ callers, services }) =>
-      callers?.flatMap(({ namespace, service, openPorts, hasRules }) => {
+      callers?.flatMap(({ namespace, service, openPorts, hasRules, isIsolated }) => {
         const listed = services?.find((one) => one.namespace === namespace && one.name === service);
         const { ofPods, ofMachines } = openPortsByKind(openPorts, listed?.instances);
         // Pods must listen on their own IP for the kubelet, so an open pod port is reported only if access rules exist.
-        const open = [...ofMachines, ...(hasRules ? ofPods : [])];
+        const open = [...ofMachines, ...(hasRules || isIsolated ? ofPods : [])];
         return violationIf(open.length > 0, () => ({
           subject: `${namespace}/${service}`,
           what: `Other machines can connect to ${abbreviateList(open)}, unless a firewall blocks the connection.`,
@@ -30,13 +30,35 @@ export const ACCESS_RULES: readonly DiagnosisRule[] = [
     title: "Some instances of a service do not enforce its access rules",
     why: "Instances without mutual TLS accept every caller, because only an agent or library that has joined the cluster enforces access rules.",
     find: ({ callers }) =>
-      callers?.flatMap(({ namespace, service, hasRules, mode, unguardedCount }) =>
-        violationIf((hasRules || mode === "strict") && unguardedCount > 0, () => ({
+      callers?.flatMap(({ namespace, service, hasRules, mode, isIsolated, unguardedCount }) =>
+        violationIf((hasRules || isIsolated || mode === "strict") && unguardedCount > 0, () => ({
           subject: `${namespace}/${service}`,
           what: `The service has ${formatCountOf(unguardedCount, "instance")} without mutual TLS.`,
           fix: `weir token create --service ${namespace}/${service}    # then register the instances with weir agent --join TOKEN`,
         })),
       ),
+  },
+  {
+    id: "namespace-not-isolated",
+    severity: "error",
+    title: "A replica is too old to enforce a NamespaceAccess resource",
+    why: "Agents that are connected to that replica accept calls from other namespaces.",
+    find({ callers, cluster }) {
+      const { replicaIds = [] } =
+        cluster?.waiting.find(({ capability }) => capability === "namespace-access") ?? {};
+      if (replicaIds.length === 0) return callers && [];
+      const namespaces = new Set(
+        callers?.flatMap(({ namespace, isIsolated }) => (isIsolated ? namespace : [])),
+      );
+      return (
+        callers &&
+        Array.from(namespaces, (subject) => ({
+          subject,
+          what: `These replicas ignore the resource: ${abbreviateList(replicaIds)}.`,
+          fix: "weir members    # then upgrade or stop the replicas of the older release",
+        }))
+      );
+    },
   },
   {
     id: "plaintext-in-strict",

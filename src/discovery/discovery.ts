@@ -14,10 +14,15 @@ import type { DiscoveryForFollowers, Follower } from "./follower.ts";
 
 type Weigh = (key: ServiceKey, registered: Endpoint) => number;
 
-interface AttachedResources {
+export interface AttachedResources {
   readonly list: readonly DeliveredResource[] | undefined;
   readonly position: ResourcesRevision | undefined;
 }
+
+type Inherit = (
+  key: ServiceKey,
+  own: AttachedResources | undefined,
+) => AttachedResources | undefined;
 
 /** Turns the registry's changes into versions of services, and sends each to its followers. */
 export class Discovery implements RegistryObserver, DiscoveryForFollowers {
@@ -41,6 +46,9 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
   readonly #progressListeners: ((service: ServiceKey) => void)[] = [];
   readonly #coalescer: ChangeBatcher;
   #isUrgent = false;
+  #inherit: Inherit = (_key, own) => own;
+  readonly #attachedTo = (key: ServiceKey): AttachedResources | undefined =>
+    this.#inherit(key, this.#resources.get(key));
   #weightOf: Weigh = (_key, { weight }) => weight;
   #isWithheld: (key: ServiceKey, registered: Endpoint) => boolean = () => false;
   readonly #weigh: Weigh = (key, registered) =>
@@ -136,6 +144,16 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
       this.#resources.set(key, { list: resources.length === 0 ? undefined : resources, position });
     if (isVirtual) this.#virtual.add(this.#stage(key).view.key);
     else if (this.#virtual.delete(key) && !this.#stage(key).isRegistered) this.forgotten(key);
+    this.refreshRecord(key);
+  }
+
+  /** Sets the function that adds a namespace's resources to those of its services, including future services. */
+  inheritWith(inherit: Inherit): void {
+    this.#inherit = inherit;
+  }
+
+  /** Rebuilds a service's record after its own or its inherited resources have changed. `publish` sends the change. */
+  refreshRecord(key: ServiceKey): void {
     this.setPolicyOverrides(key, this.#overrides.get(key));
   }
 
@@ -182,7 +200,7 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
 
   /** The resources that agents receive for a service, even before its first instance is published. */
   resourcesOf(key: ServiceKey): readonly DeliveredResource[] | undefined {
-    return this.#resources.get(key)?.list;
+    return this.#attachedTo(key)?.list;
   }
 
   views(): ServiceView[] {
@@ -241,7 +259,7 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
     for (const service of this.#staged) {
       const { view } = service;
       const before = view.version;
-      service.commit(version, this.#weigh, this.#resources.get(view.key));
+      service.commit(version, this.#weigh, this.#attachedTo);
       for (const follower of this.#followers) {
         if (follower.changed(view, before)) isFollowed = true;
       }
@@ -302,12 +320,18 @@ class PublishedService {
   }
 
   /** Publishes the staged changes as one version; the last of several changes to an id wins. */
-  commit(version: number, weigh: Weigh, resources: AttachedResources | undefined): void {
+  commit(
+    version: number,
+    weigh: Weigh,
+    attachedTo: (key: ServiceKey) => AttachedResources | undefined,
+  ): void {
     for (const change of this.#changes) {
       if ("reason" in change) this.view.remove(change, version);
       else this.view.upsert(withWeight(change, weigh(this.view.key, change)), version);
     }
     this.#changes = [];
+    const mayPublishRecord = this.#hasNewDefaults || this.view.serviceVersion === 0;
+    const resources = mayPublishRecord ? attachedTo(this.view.key) : undefined;
     // Publish a service's existing resources and policy with its first registration, even if that declares no defaults.
     const isFirst = (this.#overrides ?? resources) !== undefined && this.view.serviceVersion === 0;
     if (this.#hasNewDefaults || isFirst) {

@@ -45,11 +45,8 @@ export interface DrainWaiterOptions {
   /** The other replicas: a drain waits for their agents as well. */
   readonly peers: Peers;
   readonly delivery: {
-    pending(
-      resource: DeliveryQuestion["resource"],
-      agents: readonly ServiceAgent[],
-      replicaId: string,
-    ): PendingAgent[];
+    servicesOf(key: DeliveryQuestion["resource"]["key"]): readonly ServiceKey[];
+    pending(resource: DeliveryQuestion["resource"], replicaId: string): PendingAgent[];
   };
 }
 
@@ -67,12 +64,10 @@ export class DrainWaiter {
 
   /** Lists this replica's agents that still block a drain or lack a resource. Any replica may ask. */
   answer(question: PendingAgentsQuery): PendingAgentsAnswer {
-    const { service, lostAgentIds } = question;
-    const agents = this.#options.discovery.agentsOf(service);
+    const { lostAgentIds } = question;
+    const agents = this.#agentsOf(question);
     const pending =
-      "resource" in question
-        ? this.#undelivered(question, agents)
-        : this.#undrained(question, agents);
+      "resource" in question ? this.#undelivered(question) : this.#undrained(question, agents);
     const backAgentIds = lostAgentIds.filter((lostId) =>
       agents.some((agent) => agent.agentId === lostId && agent.lostForMs === undefined),
     );
@@ -129,6 +124,17 @@ export class DrainWaiter {
     });
   }
 
+  #agentsOf(question: PendingAgentsQuery): ServiceAgent[] {
+    const { discovery, delivery } = this.#options;
+    const services =
+      "resource" in question ? delivery.servicesOf(question.resource.key) : [question.service];
+    const agents = services.flatMap((service) => discovery.agentsOf(service));
+    // One agent may watch several services of a namespace.
+    return services.length === 1
+      ? agents
+      : [...new Map(agents.map((one) => [one.agentId, one])).values()];
+  }
+
   #undrained(question: DrainQuestion, agents: readonly ServiceAgent[]): PendingAgent[] {
     const { discovery, registry, replicaId } = this.#options;
     const { service, instanceId, registrationId } = question;
@@ -147,9 +153,9 @@ export class DrainWaiter {
     });
   }
 
-  #undelivered({ resource }: DeliveryQuestion, agents: readonly ServiceAgent[]): PendingAgent[] {
+  #undelivered({ resource }: DeliveryQuestion): PendingAgent[] {
     const { delivery, replicaId } = this.#options;
-    const pending = delivery.pending(resource, agents, replicaId);
+    const pending = delivery.pending(resource, replicaId);
     return [...pending, ...unsettledReplicaBlocker(replicaId, this.#settlesInMs())];
   }
 

@@ -4,7 +4,7 @@ import type { AgentHello } from "../client/watch-source.ts";
 import type { PathRoute } from "../routing/core/match.ts";
 import type { Upstream } from "../routing/core/upstream.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
-import type { ClosedPort, ProtocolMismatch } from "../shared/core/status-report.ts";
+import type { ClosedPort, ProtocolMismatch, SetupWarning } from "../shared/core/status-report.ts";
 import type { AgentTapRequest, AgentTapResponse } from "../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 import type { DataPlaneConfig } from "./settings.ts";
@@ -45,6 +45,7 @@ export interface DataPlaneOptions {
   /** The parts of the status report that only an agent knows. */
   readonly status?: {
     readonly closedPorts: () => readonly ClosedPort[];
+    readonly setupWarnings: () => readonly SetupWarning[];
     readonly mismatchOf: (instanceKey: string) => ProtocolMismatch | undefined;
     /** Called when `DataPlane.needsLegacyStatus` has changed. */
     readonly onLegacyChange: () => void;

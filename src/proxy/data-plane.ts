@@ -24,12 +24,13 @@ import {
   STARTING_PROBE_STATE,
 } from "../shared/core/probe-state.ts";
 import { parseSpiffeId } from "../shared/core/spiffe-id.ts";
-import type { LocalStatus } from "../shared/core/status-report.ts";
+import type { LocalStatus, SetupWarning } from "../shared/core/status-report.ts";
 import { VersionVector } from "../shared/core/version-vector.ts";
 import type { LocalNetwork } from "../shared/network/local-network-types.ts";
 import type { Prober, ViaAgentProber } from "../shared/probe/prober.ts";
 import { repeatEvery } from "../shared/timing/repeat.ts";
 import type { RetriedSave } from "../shared/timing/retried-save.ts";
+import { foreignNamespaceWarning } from "./core/foreign-namespace.ts";
 import type { DataPlaneOptions } from "./data-plane-options.ts";
 import type { FilterDependencies } from "./filters/filter-dependencies.ts";
 import { SharedLimitSync } from "./limits/shared-limits.ts";
@@ -110,6 +111,7 @@ export class DataPlane {
   #needsLegacyStatus = false;
   #hasReportedEarly = false;
   #saveError = "";
+  #namespaceWarning: SetupWarning | undefined;
   #cancelTraffic: () => void = () => undefined;
 
   /** The cached result of `caller`, which rules may need for every request. */
@@ -231,6 +233,7 @@ export class DataPlane {
     });
     this.security?.start();
     this.#watch.start();
+    this.#reviewNamespace();
     this.#cancelTraffic = repeatEvery(clock, TRAFFIC_MS, () => {
       // Reset the counts even while disconnected, because old counts would not match the callers' current reports.
       const served = this.#options.takeServed?.() ?? [];
@@ -243,6 +246,7 @@ export class DataPlane {
         return this.#options.config.operations ? all : all.map(withoutOperations);
       });
       this.#watch?.reportDemand(() => limits.takeDemand());
+      this.#reviewNamespace();
       this.#announced?.watch.reportStatus(() => this.#status());
       this.#hasReportedEarly = false;
       this.table.forgetUnused();
@@ -368,6 +372,24 @@ export class DataPlane {
     return knowsNothing ? [...missing, `no service is known yet (${server})`] : missing;
   }
 
+  #reviewNamespace(): void {
+    const { config, gatewayRoute } = this.#options;
+    // A worker leaves the warning to its primary process, and a gateway resolves names in its Route's namespace.
+    if (this.#announced === undefined || gatewayRoute !== undefined) return;
+    const caller = this.caller();
+    const warning = foreignNamespaceWarning(
+      caller === "" ? this.#ownServices() : [caller],
+      config.namespace,
+    );
+    if (warning !== undefined && warning.detail !== this.#namespaceWarning?.detail)
+      this.#deps.log.warn({ check: warning.check }, warning.detail);
+    this.#namespaceWarning = warning;
+  }
+
+  #ownServices(): string[] {
+    return this.instances().map(({ key }) => key.slice(0, key.lastIndexOf("/")));
+  }
+
   #status(): LocalStatus {
     const { status } = this.#options;
     // Keep the first of consecutive errors, because each retry names another temporary file and would cause a report.
@@ -384,6 +406,7 @@ export class DataPlane {
       ),
       closedPorts: status?.closedPorts() ?? [],
       saveError: this.#saveError,
+      setupWarnings: [this.#namespaceWarning ?? [], status?.setupWarnings() ?? []].flat(),
     };
   }
 
@@ -446,7 +469,7 @@ export class DataPlane {
   /** Returns the calling service if all local instances belong to one service, otherwise `""`. */
   #source(): string {
     if (this.#deps.source !== undefined) return this.#deps.source();
-    const services = new Set(this.instances().map(({ key }) => key.slice(0, key.lastIndexOf("/"))));
+    const services = new Set(this.#ownServices());
     const [first = ""] = services;
     return services.size === 1 ? first : "";
   }

@@ -33,7 +33,7 @@ export function whyRulesRefuse(
   all: readonly AccessRule[],
   own: readonly AccessRule[],
 ): string {
-  const caller = id === "" ? `the caller at ${address}, which has no identity,` : id;
+  const caller = describeCaller(id, address);
   const path = target.replace(/\?.*/, "").slice(0, MAX_QUOTED);
   const action = target === "" ? "connect to" : `send ${method.slice(0, 20)} ${path} to`;
   const { namespace, service: name } = splitServiceKey(service);
@@ -45,4 +45,16 @@ export function whyRulesRefuse(
   }
   const addition = id === "" ? "anonymous: true" : `callers: [${callerPattern(id, service)}]`;
   return `${refusal}: no rule of Access ${service} names it. Add "- ${addition}" to its list allow (${show}), and run weir apply`;
+}
+
+export function whyNamespaceRefuses({ service, id, address }: RefusedRequest): string {
+  const { namespace } = splitServiceKey(service);
+  return (
+    `${describeCaller(id, address)} may not call ${service}: the namespace ${namespace} accepts only its own services. ` +
+    `Check the caller's --namespace, or add an exception to NamespaceAccess ${namespace}/${namespace}`
+  );
+}
+
+function describeCaller(id: string, address: string): string {
+  return id === "" ? `the caller at ${address}, which has no identity,` : id;
 }

@@ -43,6 +43,22 @@ export function callerPattern(id: string, service: ServiceKey): string {
   return name.name.startsWith(prefix) ? name.name.slice(prefix.length) : name.name;
 }
 
+/** Returns the patterns that match every caller of `pattern` in the rules of `service`. A SPIFFE ID is a pattern too. */
+export function patternsCovering(pattern: string, service: ServiceKey): string[] {
+  const id = parseSpiffeId(pattern);
+  const name = id?.role === "service" ? id.name : pattern;
+  if (name === "*" || name.includes(":")) return ["*", pattern];
+  const own = splitServiceKey(service).namespace;
+  const [namespace, bare = ""] = name.includes("/") ? name.split("/") : [own, name];
+  return [
+    "*",
+    pattern,
+    `${namespace}/*`,
+    `${namespace}/${bare}`,
+    ...(namespace === own ? [bare] : []),
+  ];
+}
+
 /** @param id the caller's verified SPIFFE ID; `""` if it has none */
 export function rulesForCaller(
   rules: readonly AccessRule[],
@@ -50,9 +66,7 @@ export function rulesForCaller(
   service: ServiceKey,
 ): AccessRule[] {
   if (id === "") return rules.filter(({ anonymous }) => anonymous === true);
-  const name = parseSpiffeId(id);
-  const patterns = ["*", id, callerPattern(id, service)];
-  if (name?.role === "service") patterns.push(name.name, name.name.replace(/\/.*/, "/*"));
+  const patterns = patternsCovering(id, service);
   return rules.filter(({ callers = [] }) => callers.some((one) => patterns.includes(one)));
 }
 

@@ -1,16 +1,17 @@
 import {
   type RefusedRequest,
+  whyNamespaceRefuses,
   whyRulesRefuse,
   whyStrictRefuses,
 } from "../../identity/core/access-refusals.ts";
 import {
-  ACCESS_KIND,
   type AccessRule,
   type AccessSpec,
   matchAccessRules,
   readAccessSpec,
   rulesForCaller,
 } from "../../identity/core/access-rules.ts";
+import { deliveredAccess } from "../../identity/core/namespace-access.ts";
 import type { MeshIdentity } from "../../identity/mesh-identity.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
 import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
@@ -60,6 +61,8 @@ interface CallerRow extends CallerTraffic {
   audited: number;
   /** The cached access rules that match this caller; `undefined` after the rules change. */
   rules: readonly AccessRule[] | undefined;
+  /** Whether the service's namespace admits this caller; `undefined` after the rules change. */
+  mayEnter: boolean | undefined;
 }
 
 /** Enforces the access rules on requests to one service's local instances, on arrival and while they are open. */
@@ -68,6 +71,8 @@ export class AccessGate {
   readonly #deps: AccessGateDependencies;
   /** `undefined` until the service's record arrives. No request is admitted before then. */
   #spec: AccessSpec | undefined;
+  /** The callers that the service's namespace admits; `undefined` if the namespace is not isolated. */
+  #boundary: readonly AccessRule[] | undefined;
   #json: string | undefined;
   /** Keyed by identity, or by address for anonymous callers. */
   #rows = new Map<string, CallerRow>();
@@ -96,17 +101,22 @@ export class AccessGate {
   /** Applies the service's latest access rules. Keeps the previous rules if the service has no instances. */
   update({ resources, set }: ServiceEntry): void {
     if (set.endpoints().length === 0) return;
-    const json = resources?.find(({ kind }) => kind === ACCESS_KIND)?.spec ?? "{}";
+    const { ofService, ofNamespace } = deliveredAccess(resources);
+    const json = ofService + ofNamespace;
     if (json === this.#json) return;
     this.#json = json;
-    const spec = readAccessSpec(json);
-    if (spec === undefined) {
+    const [spec, boundary] = [readAccessSpec(ofService), readAccessSpec(ofNamespace)];
+    if (spec === undefined || boundary === undefined) {
       const message = "this release cannot read the service's Access, and keeps the rules before";
       this.#deps.log.error({ service: this.service }, message);
       return;
     }
     this.#spec = spec;
-    for (const row of this.#rows.values()) row.rules = undefined;
+    this.#boundary = boundary.allow;
+    for (const row of this.#rows.values()) {
+      row.rules = undefined;
+      row.mayEnter = undefined;
+    }
     this.review();
     for (const resume of [...this.#waiting]) resume();
   }
@@ -182,7 +192,10 @@ export class AccessGate {
 
   /** Returns and resets the counts per caller. Call `review` first to include callers with open requests. */
   take(): ServiceTraffic[] {
-    const callers = Array.from(this.#rows.values(), ({ rules: _, ...counts }) => counts);
+    const callers = Array.from(
+      this.#rows.values(),
+      ({ rules: _rules, mayEnter: _mayEnter, ...counts }) => counts,
+    );
     if (callers.length === 0) return [];
     this.#rows = new Map();
     return [{ ...splitServiceKey(this.service), ...EMPTY_INBOUND, callers }];
@@ -197,6 +210,10 @@ export class AccessGate {
     const { mode, audit: isAudit = false, allow } = this.#spec ?? { allow: [] };
     if (row.id === "" && this.isStrict)
       return { refusal: whyStrictRefuses(this.#described(exchange), mode !== undefined) };
+    if (this.#boundary !== undefined) {
+      row.mayEnter ??= rulesForCaller(this.#boundary, row.id, this.service).length > 0;
+      if (!row.mayEnter) return { refusal: whyNamespaceRefuses(this.#described(exchange)) };
+    }
     if (allow === undefined) return exchange.path;
     row.rules ??= rulesForCaller(allow, row.id, this.service);
     const target = matchAccessRules(row.rules, exchange.method, exchange.path);
@@ -213,7 +230,15 @@ export class AccessGate {
     const known = this.#rows.get(id || clientAddress);
     if (known !== undefined) return known;
     const address = id !== "" || this.#rows.size >= MAX_CALLERS ? "" : clientAddress;
-    const fresh = { id, address, allowed: 0, refused: 0, audited: 0, rules: undefined };
+    const fresh = {
+      id,
+      address,
+      allowed: 0,
+      refused: 0,
+      audited: 0,
+      rules: undefined,
+      mayEnter: undefined,
+    };
     const row = this.#rows.get(id || address) ?? fresh;
     this.#rows.set(id || address, row);
     return row;

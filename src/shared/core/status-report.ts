@@ -31,10 +31,20 @@ export interface ClosedPort {
   readonly isServiceUp: boolean;
 }
 
+export const FOREIGN_NAMESPACE_CHECK = "foreign-namespace";
+export const SEVERAL_ADDRESSES_CHECK = "name-has-several-addresses";
+
+export interface SetupWarning {
+  readonly check: string;
+  readonly service: string;
+  readonly detail: string;
+}
+
 export interface LocalStatus {
   readonly instances: readonly InstanceReport[];
   readonly closedPorts: readonly ClosedPort[];
   readonly saveError: string;
+  readonly setupWarnings: readonly SetupWarning[];
 }
 
 export interface StatusReport extends LocalStatus {
@@ -46,6 +56,7 @@ export interface ReportedStatus {
   readonly instances: readonly InstanceReport[];
   readonly closedPorts: readonly (ClosedPort & { readonly agentId: string })[];
   readonly saveErrors: readonly { readonly agentId: string; readonly error: string }[];
+  readonly setupWarnings: readonly (SetupWarning & { readonly agentId: string })[];
   readonly unknownNames: readonly {
     readonly service: string;
     readonly count: number;
@@ -53,7 +64,12 @@ export interface ReportedStatus {
   }[];
 }
 
-export const EMPTY_STATUS: LocalStatus = { instances: [], closedPorts: [], saveError: "" };
+export const EMPTY_STATUS: LocalStatus = {
+  instances: [],
+  closedPorts: [],
+  saveError: "",
+  setupWarnings: [],
+};
 
 export function hasInstanceProblem({ healthCheck, protocolMismatch }: InstanceReport): boolean {
   return healthCheck?.isPassing === false || protocolMismatch !== undefined;
@@ -68,7 +84,12 @@ export function problemsFirst(instances: readonly InstanceReport[]): InstanceRep
 }
 
 /** Limits the size of a status, and makes its texts safe to show in terminals and notifications. */
-export function sanitizeStatus({ instances, closedPorts, saveError }: LocalStatus): LocalStatus {
+export function sanitizeStatus({
+  instances,
+  closedPorts,
+  saveError,
+  setupWarnings,
+}: LocalStatus): LocalStatus {
   return {
     instances: problemsFirst(instances).slice(0, MAX_ENTRIES).map(sanitizeInstance),
     closedPorts: closedPorts
@@ -80,6 +101,13 @@ export function sanitizeStatus({ instances, closedPorts, saveError }: LocalStatu
         isServiceUp,
       })),
     saveError: sanitizeText(saveError),
+    setupWarnings: setupWarnings
+      .slice(0, MAX_ENTRIES)
+      .map(({ check, service, detail }) => ({
+        check: sanitizeText(check),
+        service,
+        detail: sanitizeText(detail),
+      })),
   };
 }
 

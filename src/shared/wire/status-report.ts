@@ -6,6 +6,7 @@ export function statusReportToWire(report: StatusReport): wire.StatusReport {
     ...report,
     instances: report.instances.map(instanceToWire),
     closedPorts: [...report.closedPorts],
+    setupWarnings: [...report.setupWarnings],
   };
 }
 
@@ -14,6 +15,7 @@ export function reportedStatusToWire(status: ReportedStatus): wire.GetReportedSt
     instances: status.instances.map(instanceToWire),
     closedPorts: [...status.closedPorts],
     saveErrors: [...status.saveErrors],
+    setupWarnings: [...status.setupWarnings],
     unknownNames: [...status.unknownNames],
   };
 }

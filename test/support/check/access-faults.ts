@@ -1,5 +1,6 @@
 import type { ServiceCallers } from "../../../src/api/callers.ts";
 import { type CheckFaultCase, type FactsChange, withOrders as instances } from "./changes.ts";
+import { aClusterSummary } from "./cluster.ts";
 
 function orders(of: Partial<ServiceCallers>): FactsChange {
   const none = { callers: [], openPorts: [], plaintextInstances: [], plaintextCount: 0 };
@@ -9,6 +10,7 @@ function orders(of: Partial<ServiceCallers>): FactsChange {
     mode: "",
     hasRules: false,
     isAudit: false,
+    isIsolated: false,
     isStrict: false,
   };
   return (well) => ({ ...well, callers: [{ ...service, ...none, unguardedCount: 0, ...of }] });
@@ -26,6 +28,24 @@ export const ACCESS_FAULT_CASES: readonly CheckFaultCase[] = [
     change: orders({ hasRules: true, unguardedCount: 2 }),
     says: /2 instances without mutual TLS/,
     mends: /weir token create --service default.orders/,
+  },
+  {
+    id: "access-not-enforced",
+    change: orders({ isIsolated: true, unguardedCount: 1 }),
+    says: /1 instance without mutual TLS/,
+    mends: /weir token create/,
+  },
+  {
+    id: "namespace-not-isolated",
+    change: (well) => ({
+      ...orders({ isIsolated: true })(well),
+      cluster: {
+        ...(well.cluster ?? aClusterSummary()),
+        waiting: [{ capability: "namespace-access", replicaIds: ["two"], message: "" }],
+      },
+    }),
+    says: /ignore the resource: two/,
+    mends: /upgrade/,
   },
   {
     id: "plaintext-in-strict",

@@ -41,7 +41,13 @@ export function healthyFacts(): CheckFacts {
       isWeir: true,
     },
     agents: [anAgent()],
-    reported: { instances: [], closedPorts: [], saveErrors: [], unknownNames: [] },
+    reported: {
+      instances: [],
+      closedPorts: [],
+      saveErrors: [],
+      setupWarnings: [],
+      unknownNames: [],
+    },
     services: [aService([anInstanceListing({ id: "a" }), anInstanceListing({ id: "b" })])],
     agent: {
       address: "127.0.0.1:15000",

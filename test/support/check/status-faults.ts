@@ -10,7 +10,25 @@ export function withClosedPort(name: string, isServiceUp: boolean): FactsChange 
   return withReported({ closedPorts: [{ ...port, service: `default/${name}`, isServiceUp }] });
 }
 
+function withSetupWarning(check: string): FactsChange {
+  return withReported({
+    setupWarnings: [{ agentId: "web-1", check, service: "staging/web", detail: "the detail" }],
+  });
+}
+
 export const STATUS_FAULT_CASES: readonly CheckFaultCase[] = [
+  {
+    id: "foreign-namespace",
+    change: withSetupWarning("foreign-namespace"),
+    says: /The detail. Reported by web-1/,
+    mends: /--namespace staging/,
+  },
+  {
+    id: "name-has-several-addresses",
+    change: withSetupWarning("name-has-several-addresses"),
+    says: /The detail/,
+    mends: /--address/,
+  },
   {
     id: "upstream-closed",
     change: withClosedPort("db", false),

@@ -45,6 +45,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
       instances: [],
       closedPorts: [],
       saveErrors: [],
+      setupWarnings: [],
       unknownNames: [],
     }),
   };

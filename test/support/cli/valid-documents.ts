@@ -104,6 +104,9 @@ const SPECS: Readonly<Record<string, object>> = {
     concurrency: { max: 5, wait: "1s" },
   },
   Access: { audit: true, allow: [{ callers: ["web"], methods: ["GET"], paths: ["/a"] }] },
+  NamespaceAccess: {
+    exceptions: [{ callers: ["staging/*"], anonymous: true, services: ["orders"] }],
+  },
   BackendTls: { serverName: "api.example.com" },
   Rights: {
     grants: [{ to: ["reader/ann"], verbs: ["tap"], on: ["*"] }],

@@ -49,7 +49,7 @@ export const serviceFlagsSchema = z.strictObject({
   ),
   address: setting(
     z.string().min(1).optional(),
-    "<host> address at which other agents reach the application; `auto` uses the network interface that reaches the control plane",
+    "<host> address at which other agents reach the application; `auto` uses the network interface that reaches the control plane. Write HOST:PORT if the --inbound port is published under another number",
     { default: "127.0.0.1 if the control plane is local, otherwise auto" },
   ),
   inbound: setting(

@@ -34,3 +34,27 @@ test.each([
     expect(warn).toHaveBeenCalledTimes(count);
   },
 );
+
+test("a host name is reported while it has several addresses of one family", async () => {
+  const flags = { service: "web", port: "80", address: "web" };
+  const [placed = expect.unreachable()] = agentConfigFrom({ flags, env: {} }).instances;
+  const [clock, warn] = [new FakeClock(), vi.fn()];
+  const answers = [
+    ["10.0.0.1", "fd00::1"],
+    ["10.0.0.1", "10.0.0.2"],
+    ["10.0.0.2", "10.0.0.1"],
+    ["10.0.0.1"],
+  ];
+  const nameResolver = { addresses: async () => answers.shift() ?? [] };
+  const review = new InstanceSetupChecker(
+    { placed, enforcesRules: () => false, hasServed: () => false, changed() {} },
+    { clock, log: { ...quietLog, warn }, whyNotHttp: async () => undefined, nameResolver },
+  );
+  review.start();
+  for (const isReported of [false, true, true, false]) {
+    await new Promise(setImmediate);
+    expect(review.addressWarning !== undefined).toBe(isReported);
+    clock.advance(30_000);
+  }
+  expect(warn).toHaveBeenCalledTimes(1);
+});

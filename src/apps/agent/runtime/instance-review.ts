@@ -1,9 +1,17 @@
+import { isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { type InboundInstance, inboundLabels } from "../../../proxy/inbound-address.ts";
 import { SOURCE_ADDRESS_LABEL, SOURCE_LOOPBACK } from "../../../shared/core/agent-labels.ts";
 import type { HostPort } from "../../../shared/core/host-port.ts";
-import { describeMismatch, type ProtocolMismatch } from "../../../shared/core/status-report.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
+import {
+  describeMismatch,
+  type ProtocolMismatch,
+  SEVERAL_ADDRESSES_CHECK,
+  type SetupWarning,
+} from "../../../shared/core/status-report.ts";
 import type { Log } from "../../../shared/log/log.ts";
+import type { NameResolver } from "../../../shared/network/name-resolver.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 
 /** The delay before the first check. By then the access rules are known, and an HTTP service with traffic has responded. */
@@ -12,9 +20,13 @@ const FIRST_AFTER_MS = 3_000;
 /** The delay before a non-HTTP port is rechecked, because a starting server may close connections without a response. */
 const AGAIN_AFTER_MS = 30_000;
 
+/** How often a host name is resolved again, because the service behind it may be scaled at any time. */
+const RESOLVE_EVERY_MS = 30_000;
+
 export interface SetupCheckDependencies {
   readonly clock: Clock;
   readonly log: Log;
+  readonly nameResolver?: NameResolver;
   /** Returns why the port does not appear to speak HTTP, or `undefined`. See `apps/agent/runtime/http-detector.ts`. */
   whyNotHttp(address: HostPort, maySend: boolean, signal: AbortSignal): Promise<string | undefined>;
 }
@@ -28,10 +40,15 @@ export interface CheckedInstance {
   changed(): void;
 }
 
-/** Warns if a TCP service sees remote callers as local, or if a non-HTTP port is registered as HTTP. */
+/**
+ * Warns if a TCP service sees remote callers as local, if a non-HTTP port is registered as HTTP, or if a host name stands
+ * for several servers.
+ */
 export class InstanceSetupChecker {
   /** The address at which the health check reached the application. */
   located: Pick<InboundInstance, "probe" | "programHost"> | undefined;
+  #addressWarning: SetupWarning | undefined;
+  #cancelResolving: (() => void) | undefined;
   #mismatch: ProtocolMismatch | undefined;
   readonly #instance: CheckedInstance;
   readonly #deps: SetupCheckDependencies;
@@ -50,6 +67,10 @@ export class InstanceSetupChecker {
     return inboundLabels(placed);
   }
 
+  get addressWarning(): SetupWarning | undefined {
+    return this.#addressWarning;
+  }
+
   get mismatch(): ProtocolMismatch | undefined {
     return this.#mismatch;
   }
@@ -57,6 +78,7 @@ export class InstanceSetupChecker {
   /** Schedules the first check, once the instance is registered and healthy. Only the first call has an effect. */
   start(): void {
     if (this.#abort.signal.aborted) return;
+    if (this.#cancel === undefined) void this.#checkAddresses();
     this.#cancel ??= this.#deps.clock.after(FIRST_AFTER_MS, () => {
       this.#checkSource();
       void this.#checkProtocol();
@@ -66,6 +88,27 @@ export class InstanceSetupChecker {
   stop(): void {
     this.#abort.abort();
     this.#cancel?.();
+    this.#cancelResolving?.();
+  }
+
+  async #checkAddresses(): Promise<void> {
+    const { clock, log, nameResolver } = this.#deps;
+    const { key, instance, programHost } = this.#instance.placed;
+    const host = instance.address.kind === "hostname" ? instance.address.value : programHost;
+    if (nameResolver === undefined || host === undefined || isIP(host) !== 0) return;
+    // The health check reports a name that does not resolve.
+    const addresses = await nameResolver.addresses(host).catch(() => []);
+    if (this.#abort.signal.aborted) return;
+    this.#cancelResolving = clock.after(RESOLVE_EVERY_MS, () => void this.#checkAddresses());
+    // One server often has both an IPv4 and an IPv6 address, so each family is counted separately.
+    const families = Map.groupBy(new Set(addresses), (address) => isIP(address));
+    const count = Math.max(0, ...Array.from(families.values(), ({ length }) => length));
+    const detail = `the host name ${host} has ${count} addresses but is one instance, so one address may receive all requests`;
+    if (count > 1 && this.#addressWarning === undefined)
+      log.warn({ instance: key }, `${detail}. Register each address as an instance`);
+    const service = serviceKey(instance.namespace, instance.service);
+    this.#addressWarning =
+      count > 1 ? { check: SEVERAL_ADDRESSES_CHECK, service, detail } : undefined;
   }
 
   #checkSource(): void {

@@ -16,7 +16,11 @@ import {
   type OutcomeCounts,
   REQUEST_OUTCOMES,
 } from "../../../shared/core/request-outcome.ts";
-import { describeMismatch, type ProtocolMismatch } from "../../../shared/core/status-report.ts";
+import {
+  describeMismatch,
+  type ProtocolMismatch,
+  type SetupWarning,
+} from "../../../shared/core/status-report.ts";
 import type { BindOptions, OpenListener } from "../../../shared/listener/listener.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { pause } from "../../../shared/timing/pause.ts";
@@ -103,6 +107,10 @@ export class LocalInstances {
   /** Returns the inbound traffic statistics since the previous call of this method. */
   takeServed(): ServiceTraffic[] {
     return [...this.#served].flatMap(({ ports }) => ports.takeServed());
+  }
+
+  setupWarnings(): SetupWarning[] {
+    return [...this.#current.values()].flatMap(({ review }) => review.addressWarning ?? []);
   }
 
   mismatchOf(key: string): ProtocolMismatch | undefined {

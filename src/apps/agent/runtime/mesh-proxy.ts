@@ -96,6 +96,7 @@ export class MeshProxy {
         },
         status: {
           closedPorts: () => this.#statusSources.flatMap((source) => source.closedPorts?.() ?? []),
+          setupWarnings: () => this.instances.setupWarnings(),
           mismatchOf: (key) => this.instances.mismatchOf(key),
           onLegacyChange: () => this.instances.relabelMismatches(),
         },

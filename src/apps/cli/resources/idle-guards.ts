@@ -1,6 +1,11 @@
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import { abbreviateList } from "../../../diagnosis/rule.ts";
 import type { Resource } from "../../../gen/weir/v1/resource.ts";
 import { ineffectivePatternWarnings } from "../../../identity/core/ineffective-patterns.ts";
+import {
+  NAMESPACE_ACCESS_KIND,
+  type NamespaceAccessSpec,
+} from "../../../identity/core/namespace-access.ts";
 import { findForeignRegexSyntax } from "../../../routing/core/foreign-syntax.ts";
 import { LIMITS_KIND, type LimitsSpec } from "../../../routing/core/limits/limit-spec.ts";
 import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
@@ -10,13 +15,14 @@ import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 /** The resource kinds that protect a service. They need warnings, because an ineffective one causes no error. */
 const GUARDS: readonly string[] = ["Access", "BackendTls", LIMITS_KIND];
 
-/** Returns warnings about Access, BackendTls and Limits resources that are partly or wholly ineffective. */
+/** Returns warnings about Access, NamespaceAccess, BackendTls and Limits resources that are partly or wholly ineffective. */
 export async function ineffectiveProtectionWarnings(
   api: ControlPlaneApi,
   resources: readonly Resource[],
 ): Promise<string[]> {
   const warnings: string[] = [];
   for (const { name, spec } of resources) {
+    warnings.push(...(await idleInNamespace(api, name, spec)));
     if (name === undefined || spec === "" || !GUARDS.includes(name.kind)) continue;
     const { kind, namespace, name: service } = name;
     const subject = `${kind} ${namespace}/${service}`;
@@ -58,6 +64,34 @@ async function withoutInstances(
   if (!route) return [`${subject} has no effect yet: that service has no instances`];
   if (!needsInbound(JSON.parse(spec))) return [];
   return [`${subject}: concurrency and rates at instances have no effect, because it has none`];
+}
+
+async function idleInNamespace(
+  api: ControlPlaneApi,
+  name: Resource["name"],
+  spec: string,
+): Promise<string[]> {
+  if (name?.kind !== NAMESPACE_ACCESS_KIND || spec === "") return [];
+  const { namespace } = name;
+  const { exceptions = [] }: NamespaceAccessSpec = JSON.parse(spec);
+  const subject = `${NAMESPACE_ACCESS_KIND} ${namespace}/${namespace}`;
+  const services = await api.admin
+    .listCallers({ namespace, service: "" })
+    .then((listed) => listed.services, ignoreLookupError);
+  if (services === undefined)
+    return [`${subject} may not be enforced: the services of the namespace cannot be listed`];
+  if (services.length === 0)
+    return [`${subject} has no effect yet: that namespace has no services`];
+  const idle = await idleInAccess(api, "Access", JSON.stringify({ allow: exceptions }));
+  const warnings = idle.map((why) => `${subject}: ${why}`);
+  const unguarded = services.flatMap(({ service, unguardedCount }) =>
+    unguardedCount > 0 ? service : [],
+  );
+  if (unguarded.length > 0)
+    warnings.push(
+      `${subject} is not enforced for ${abbreviateList(unguarded)}: only instances behind an agent that has joined a secured mesh enforce it`,
+    );
+  return warnings;
 }
 
 function idleInLimits(kind: string, spec: string): string[] {

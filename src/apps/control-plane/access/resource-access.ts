@@ -35,6 +35,7 @@ export function guardResources(
     const action = `${change} ${known?.name ?? "an unknown kind"} ${name.namespace}/${name.name}`;
     if (known === RIGHTS) guard.allowAll(caller, change ? "identity" : "inspect", "", action);
     else if (known?.scope === "mesh") guard.allowAll(caller, verb, "", action);
+    else if (known?.scope === "namespace") guard.allowAll(caller, verb, name.namespace, action);
     else guard.allow(caller, verb, serviceKey(name.namespace, name.name), action, known?.name);
   };
   /** @param change the action's name for the audit log; omitted for a read */
@@ -81,7 +82,10 @@ export function guardResources(
       }),
     async wait(caller, name, revision, { deadlineMs, signal }) {
       const key = allowed(caller, name);
-      resources.needAllReplicas();
+      // An older replica would confirm a namespace's resource without passing it on to its agents.
+      const { scope, capability } = resources.kindOf(name.kind);
+      const isInherited = scope === "namespace" && resources.store.history.get(key) !== undefined;
+      resources.needAllReplicas(isInherited ? capability : undefined);
       const service = serviceKey(name.namespace, name.name);
       return waits.until({ service, resource: { key, revision } }, deadlineMs, signal);
     },

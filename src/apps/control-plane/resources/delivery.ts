@@ -1,9 +1,6 @@
-import type {
-  PendingAgent,
-  ServiceAgent,
-} from "../../../discovery/core/drain-state/drain-barrier.ts";
-import type { Discovery } from "../../../discovery/discovery.ts";
-import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { PendingAgent } from "../../../discovery/core/drain-state/drain-barrier.ts";
+import type { AttachedResources, Discovery } from "../../../discovery/discovery.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import {
   type DeliveredResource,
   type ResourceKey,
@@ -38,7 +35,9 @@ export class ResourceDelivery {
     this.#store = store;
     this.#kinds = kinds;
     this.#discovery = discovery;
-    for (const { key } of store.history.latest()) this.#attach(serviceOfResource(key));
+    discovery.inheritWith((service, own) => this.#withInherited(service, own));
+    for (const { key } of store.history.latest())
+      for (const service of this.servicesOf(key)) this.#attach(service);
     this.stop = store.watch((key) => this.#changed(key));
   }
 
@@ -63,32 +62,48 @@ export class ResourceDelivery {
     }
   }
 
+  /** Returns the services that a resource configures. */
+  servicesOf(key: ResourceKey): ServiceKey[] {
+    if (this.#kindOf(key)?.scope !== "namespace") return [serviceOfResource(key)];
+    const { namespace } = splitResourceKey(key);
+    return this.#discovery
+      .views()
+      .flatMap((view) => (view.namespace === namespace ? view.key : []));
+  }
+
   /**
    * Returns the agents that have not applied the revision yet. If this replica has not received the revision or has
    * refused it, returns a single entry for this replica instead.
    */
   pending(
     { key, revision }: { readonly key: ResourceKey; readonly revision: number },
-    agents: readonly ServiceAgent[],
     replicaId: string,
   ): PendingAgent[] {
     const newest = this.#store.history.newest(key);
     const isBehind = (newest?.revision ?? 0) < revision;
     const detail = isBehind ? "the change has not arrived there yet" : this.#refused.get(key);
     if (detail !== undefined) return [{ agentId: replicaId, kind: "replica-unreachable", detail }];
-    const view = this.#discovery.find(serviceOfResource(key));
+    const pending = this.servicesOf(key).flatMap((service) =>
+      this.#pendingAt(service, key, newest?.spec),
+    );
+    return [...new Map(pending.map((one) => [one.agentId, one])).values()];
+  }
+
+  #pendingAt(service: ServiceKey, key: ResourceKey, spec: string | undefined): PendingAgent[] {
+    const view = this.#discovery.find(service);
     if (view?.exists !== true) return [];
     const version = this.#versions.get(key) ?? this.#discovery.version;
     const kind = this.#kindOf(key);
     // A Policy needs no agent capability, because it also reaches agents of release 0.1, as service defaults and
     // endpoint weights.
     const isNeeded = kind?.isForAgents === true && kind.name !== POLICY_KIND;
-    const spec = newest?.spec;
     const capability = spec === undefined ? spec : (kind?.capabilityOf?.(spec) ?? kind?.capability);
-    return findPendingAgents(agents, {
+    // Agents receive a namespace's resource in the form of kinds that they already know.
+    const inherited = kind?.scope === "namespace" ? "resources" : undefined;
+    return findPendingAgents(this.#discovery.agentsOf(service), {
       record: Math.min(view.serviceVersion, version),
       endpoints: Math.min(view.version, version),
-      capability: isNeeded ? (capability ?? "resources") : undefined,
+      capability: isNeeded ? (capability ?? "resources") : inherited,
     });
   }
 
@@ -97,6 +112,8 @@ export class ResourceDelivery {
     if (kind === undefined) return;
     this.#notify(key, kind, this.#listeners.get(kind.name) ?? []);
     if (kind.isForAgents) this.#attach(serviceOfResource(key));
+    if (kind.scope === "namespace")
+      for (const service of this.servicesOf(key)) this.#discovery.refreshRecord(service);
     this.#discovery.commit();
     this.#versions.delete(key);
     this.#versions.set(key, this.#discovery.version);
@@ -132,6 +149,34 @@ export class ResourceDelivery {
       return data !== undefined && kind.needsNoInstances?.(data);
     });
     this.#discovery.attach(service, resources, needsNoInstances, this.#positionOf(service));
+  }
+
+  #withInherited(
+    service: ServiceKey,
+    own: AttachedResources | undefined,
+  ): AttachedResources | undefined {
+    const { history, shared } = this.#store;
+    let all = own;
+    for (const { name: kind, applyToService } of this.#kinds) {
+      if (applyToService === undefined) continue;
+      const { namespace } = splitServiceKey(service);
+      const key = resourceKey(kind, serviceKey(namespace, namespace));
+      const newest = history.newest(key);
+      if (newest === undefined) continue;
+      const { spec, revision = 0 } = history.get(key) ?? {};
+      all = {
+        list:
+          spec === undefined
+            ? all?.list
+            : applyToService({ kind, spec, revision }, service, all?.list ?? []),
+        // A deletion advances the position too, so that agents do not mistake it for a lagging replica's state.
+        position: shared && {
+          store: shared.identity,
+          revision: Math.max(newest.revision, all?.position?.revision ?? 0),
+        },
+      };
+    }
+    return all;
   }
 
   #positionOf(service: ServiceKey): ResourcesRevision | undefined {

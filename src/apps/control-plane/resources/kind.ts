@@ -2,6 +2,7 @@ import type { z } from "zod";
 import type { ReplicaCapability } from "../../../shared/core/capabilities.ts";
 import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { DeliveredResource } from "../../../shared/core/resource.ts";
 
 /** A kind of resource. README.md says how to add one. */
 export interface ResourceKind<Spec = unknown> {
@@ -15,14 +16,21 @@ export interface ResourceKind<Spec = unknown> {
   /**
    * `service` (default): a resource is named after its service. `mesh`: any name, and a change requires the right for
    * all services. `internal`: a feature's own state, which the API neither shows nor accepts.
+   * `namespace`: a resource is named after its namespace, and a change requires the right for the whole namespace.
    */
-  readonly scope?: "service" | "mesh" | "internal";
+  readonly scope?: "service" | "namespace" | "mesh" | "internal";
   /** The capability that all replicas need to store this kind, and agents to apply it. Default: `resources`. */
   readonly capability?: ReplicaCapability;
   /** Overrides `capability` for a spec with fields that a later release added. @param spec valid JSON of the kind */
   capabilityOf?(spec: string): ReplicaCapability | undefined;
   /** Returns the specs that agents receive, by kind. Default: the spec itself. @param spec JSON of any release */
   deliveredAs?(spec: string): Readonly<Record<string, string>> | undefined;
+  /** For the scope `namespace`: returns the resources that agents receive for one service of the namespace. */
+  applyToService?(
+    stored: DeliveredResource,
+    service: ServiceKey,
+    resources: readonly DeliveredResource[],
+  ): readonly DeliveredResource[];
   /** Whether this spec answers requests by itself: its service then exists even if no instance registers. */
   needsNoInstances?(spec: Spec): boolean;
   /** The command that manages this kind, if it is control plane state. `apply` then cannot overwrite a resource. */

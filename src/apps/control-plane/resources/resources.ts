@@ -88,6 +88,13 @@ export class Resources {
       const kind = this.kindOf(one.kind, `${place}: kind`);
       const key = keyOfName({ ...one, kind: kind.name });
       const spec = checkSpec(kind, one.spec);
+      // Without this rule, a file that omits `namespace` would silently apply to the default namespace.
+      if (kind.scope === "namespace" && one.name !== one.namespace)
+        found = addViolation(
+          found,
+          `${place}: name`,
+          `a ${kind.name} is named after its namespace, which is ${one.namespace} here; set name and namespace to the same value`,
+        );
       if (changes.has(key))
         found = addViolation(found, place, `${describeResourceKey(key)} is given twice`);
       if (typeof spec === "string") changes.set(key, { key, spec, etag: one.etag });

@@ -11,7 +11,7 @@ import type { ResourceKind } from "../resources/kind.ts";
 /** The limit for each list, because a request is compared with all entries of its caller's rules. */
 const MAX_ENTRIES = 1_000;
 
-const listOf = <Item extends z.ZodType>(item: Item, description: string) =>
+export const listOf = <Item extends z.ZodType>(item: Item, description: string) =>
   z
     .array(item)
     .min(1, { error: "is empty, so the rule matches nothing: leave the list out" })
@@ -19,7 +19,7 @@ const listOf = <Item extends z.ZodType>(item: Item, description: string) =>
     .meta({ description })
     .optional();
 
-const caller = z.string().refine(isCallerPattern, {
+export const callerField = z.string().refine(isCallerPattern, {
   error: 'is not a caller: write web, shop/cart, "shop/*", "*" or a SPIFFE ID of the mesh',
 });
 
@@ -40,7 +40,7 @@ const path = z.string().superRefine((pattern, context) => {
 const rule = z
   .strictObject({
     callers: listOf(
-      caller,
+      callerField,
       "The callers that the rule allows: service names (`web`, `shop/cart`), wildcards (`shop/*`, `*`) or SPIFFE IDs.",
     ),
     anonymous: z

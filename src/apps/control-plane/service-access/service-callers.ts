@@ -17,13 +17,14 @@ export function reportServiceCallers(
 ): ServiceCallers {
   const nowMs = clock.nowMs();
   const view = discovery.find(key);
-  const { access, isStrict, isPlaintext } = transportRulesOf(view?.resources, meshMode);
+  const { access, isStrict, isIsolated, isPlaintext } = transportRulesOf(view?.resources, meshMode);
   const unmarked = (view?.endpoints() ?? []).filter((endpoint) => !speaksMeshTls(endpoint));
   const plaintext = unmarked.filter(isPlaintext);
   return {
     ...splitServiceKey(key),
     mode: access?.mode ?? "",
     isStrict,
+    isIsolated,
     hasRules: access?.allow !== undefined,
     isAudit: access?.audit === true,
     unguardedCount: unmarked.length,

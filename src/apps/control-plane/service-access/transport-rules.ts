@@ -1,14 +1,12 @@
-import {
-  ACCESS_KIND,
-  BACKEND_TLS_KIND,
-  readAccessSpec,
-} from "../../../identity/core/access-rules.ts";
+import { BACKEND_TLS_KIND, readAccessSpec } from "../../../identity/core/access-rules.ts";
+import { deliveredAccess, NAMESPACE_ACCESS_KIND } from "../../../identity/core/namespace-access.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 import type { DeliveredResource } from "../../../shared/core/resource.ts";
 
 interface TransportRules {
   readonly access: ReturnType<typeof readAccessSpec>;
+  readonly isIsolated: boolean;
   readonly isStrict: boolean;
   /** Whether requests to an endpoint would cross the network without TLS. */
   isPlaintext(endpoint: Endpoint): boolean;
@@ -24,10 +22,11 @@ export function transportRulesOf(
 ): TransportRules {
   const specOf = (wanted: string): string | undefined =>
     resources?.find(({ kind }) => kind === wanted)?.spec;
-  const access = readAccessSpec(specOf(ACCESS_KIND) ?? "{}");
+  const access = readAccessSpec(deliveredAccess(resources).ofService);
   const isBackend = specOf(BACKEND_TLS_KIND) !== undefined;
   return {
     access,
+    isIsolated: specOf(NAMESPACE_ACCESS_KIND) !== undefined,
     isStrict: meshMode !== undefined && (access?.mode ?? meshMode) === "strict",
     isPlaintext: (endpoint) =>
       !isBackend && !speaksMeshTls(endpoint) && endpoint.address.kind !== "unix",

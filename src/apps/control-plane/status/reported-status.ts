@@ -38,11 +38,15 @@ export function collectReportedStatus(
   const saveErrors = agents.flatMap(({ agentId, report: { saveError: error } }) =>
     name === "" && error !== "" ? { agentId, error } : [],
   );
+  const setupWarnings = agents.flatMap(({ agentId, report }) =>
+    report.setupWarnings.filter(isWanted).map((warning) => ({ agentId, ...warning })),
+  );
   const listed = name === "" ? instances.filter(hasInstanceProblem) : problemsFirst(instances);
   return {
     instances: listed.slice(0, MAX_LISTED),
     closedPorts: everyServiceFirst(closedPorts.sort(byAgentId)).slice(0, MAX_LISTED),
     saveErrors: saveErrors.sort(byAgentId).slice(0, MAX_LISTED),
+    setupWarnings: setupWarnings.sort(byAgentId).slice(0, MAX_LISTED),
     unknownNames: traffic.store.unknown
       .calls(traffic.clock.nowMs())
       .map(({ name: service, recentCount: count, source }) => ({ service, count, source }))

@@ -43,6 +43,7 @@ const sharedSchema = z.object({
       z.object({ service: text, address: text, reason: text, isServiceUp: z.boolean() }),
     ),
     saveError: text,
+    setupWarnings: z.array(z.object({ check: text, service: text, detail: text })).default([]),
   }),
 });
 
@@ -178,6 +179,11 @@ function keyOf({ agentId, runId }: Omit<AgentReport, "report">): string {
   return `${agentId} ${runId}`;
 }
 
-function hasProblem({ instances, closedPorts, saveError }: LocalStatus): boolean {
-  return saveError !== "" || closedPorts.length > 0 || instances.some(hasInstanceProblem);
+function hasProblem({ instances, closedPorts, saveError, setupWarnings }: LocalStatus): boolean {
+  return (
+    saveError !== "" ||
+    setupWarnings.length > 0 ||
+    closedPorts.length > 0 ||
+    instances.some(hasInstanceProblem)
+  );
 }

@@ -951,6 +951,8 @@ export interface ServiceCallers {
   isStrict: boolean;
   /** Whether the Access resource is in audit mode, in which its `allow` list rejects no caller. */
   isAudit: boolean;
+  /** Whether the service's namespace has a NamespaceAccess resource. The instances in `unguarded_count` do not enforce it. */
+  isIsolated: boolean;
 }
 
 /** The response of AdminService.ListCallers. */
@@ -4980,6 +4982,7 @@ function createBaseServiceCallers(): ServiceCallers {
     openPorts: [],
     isStrict: false,
     isAudit: false,
+    isIsolated: false,
   };
 }
 
@@ -5017,6 +5020,9 @@ export const ServiceCallers: MessageFns<ServiceCallers> = {
     }
     if (message.isAudit !== false) {
       writer.uint32(88).bool(message.isAudit);
+    }
+    if (message.isIsolated !== false) {
+      writer.uint32(96).bool(message.isIsolated);
     }
     return writer;
   },
@@ -5120,6 +5126,14 @@ export const ServiceCallers: MessageFns<ServiceCallers> = {
             }
 
             message.isAudit = reader.bool();
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.isIsolated = reader.bool();
             continue;
           }
         }

@@ -36,6 +36,8 @@ export interface StatusReport {
   closedPorts: ClosedPort[];
   /** Why the agent cannot save its endpoints file. The field is empty if the last save succeeded. */
   saveError: string;
+  /** The agent's settings that probably do not work as intended. */
+  setupWarnings: SetupWarning[];
 }
 
 /** What an agent observes about one of its instances. */
@@ -105,6 +107,8 @@ export interface GetReportedStatusResponse {
   saveErrors: AgentSaveError[];
   /** The recent calls to names that no service has. */
   unknownNames: UnknownNameCalls[];
+  /** The agents' settings that probably do not work as intended. */
+  setupWarnings: AgentSetupWarning[];
 }
 
 /** A closed port and the agent that reported it. */
@@ -139,8 +143,30 @@ export interface UnknownNameCalls {
   source: string;
 }
 
+/** A setting of an agent that probably does not work as intended. */
+export interface SetupWarning {
+  /** The ID of the check that reports the problem: `foreign-namespace` or `name-has-several-addresses`. */
+  check: string;
+  /** The agent's own service, as `NAMESPACE/SERVICE`. */
+  service: string;
+  /** A description of the problem. */
+  detail: string;
+}
+
+/** A warning about a setting, and the agent that reported it. */
+export interface AgentSetupWarning {
+  /** The ID of the agent. */
+  agentId: string;
+  /** The ID of the check that reports the problem: `foreign-namespace` or `name-has-several-addresses`. */
+  check: string;
+  /** The agent's own service, as `NAMESPACE/SERVICE`. */
+  service: string;
+  /** A description of the problem. */
+  detail: string;
+}
+
 function createBaseStatusReport(): StatusReport {
-  return { sequence: 0, instances: [], closedPorts: [], saveError: "" };
+  return { sequence: 0, instances: [], closedPorts: [], saveError: "", setupWarnings: [] };
 }
 
 export const StatusReport: MessageFns<StatusReport> = {
@@ -156,6 +182,9 @@ export const StatusReport: MessageFns<StatusReport> = {
     }
     if (message.saveError !== "") {
       writer.uint32(34).string(message.saveError);
+    }
+    for (const v of message.setupWarnings) {
+      SetupWarning.encode(v!, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -203,6 +232,14 @@ export const StatusReport: MessageFns<StatusReport> = {
             }
 
             message.saveError = reader.string();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.setupWarnings.push(SetupWarning.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -570,7 +607,7 @@ export const GetReportedStatusRequest: MessageFns<GetReportedStatusRequest> = {
 };
 
 function createBaseGetReportedStatusResponse(): GetReportedStatusResponse {
-  return { instances: [], closedPorts: [], saveErrors: [], unknownNames: [] };
+  return { instances: [], closedPorts: [], saveErrors: [], unknownNames: [], setupWarnings: [] };
 }
 
 export const GetReportedStatusResponse: MessageFns<GetReportedStatusResponse> = {
@@ -586,6 +623,9 @@ export const GetReportedStatusResponse: MessageFns<GetReportedStatusResponse> = 
     }
     for (const v of message.unknownNames) {
       UnknownNameCalls.encode(v!, writer.uint32(34).fork()).join();
+    }
+    for (const v of message.setupWarnings) {
+      AgentSetupWarning.encode(v!, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -633,6 +673,14 @@ export const GetReportedStatusResponse: MessageFns<GetReportedStatusResponse> = 
             }
 
             message.unknownNames.push(UnknownNameCalls.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.setupWarnings.push(AgentSetupWarning.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -848,6 +896,153 @@ export const UnknownNameCalls: MessageFns<UnknownNameCalls> = {
             }
 
             message.source = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSetupWarning(): SetupWarning {
+  return { check: "", service: "", detail: "" };
+}
+
+export const SetupWarning: MessageFns<SetupWarning> = {
+  encode(message: SetupWarning, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.check !== "") {
+      writer.uint32(10).string(message.check);
+    }
+    if (message.service !== "") {
+      writer.uint32(18).string(message.service);
+    }
+    if (message.detail !== "") {
+      writer.uint32(26).string(message.detail);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetupWarning {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetupWarning();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.check = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.service = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.detail = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAgentSetupWarning(): AgentSetupWarning {
+  return { agentId: "", check: "", service: "", detail: "" };
+}
+
+export const AgentSetupWarning: MessageFns<AgentSetupWarning> = {
+  encode(message: AgentSetupWarning, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.agentId !== "") {
+      writer.uint32(10).string(message.agentId);
+    }
+    if (message.check !== "") {
+      writer.uint32(18).string(message.check);
+    }
+    if (message.service !== "") {
+      writer.uint32(26).string(message.service);
+    }
+    if (message.detail !== "") {
+      writer.uint32(34).string(message.detail);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AgentSetupWarning {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAgentSetupWarning();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.agentId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.check = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.service = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.detail = reader.string();
             continue;
           }
         }

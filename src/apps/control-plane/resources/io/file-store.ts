@@ -1,4 +1,5 @@
 import { dirname } from "node:path";
+import { NAMESPACE_ACCESS_KIND } from "../../../../identity/core/namespace-access.ts";
 import { hasGuardFields, hasGuards } from "../../../../routing/core/guarded-route.ts";
 import { ROUTE_KIND } from "../../../../routing/core/route-spec.ts";
 import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
@@ -131,16 +132,21 @@ export function encodeResourceFile(content: SavedResources): Promise<Buffer> {
   return checksummedBytes(formatFor(content), serializeInChunks(content));
 }
 
-/** Picks the file version. Release 0.1 can read version 1. Servers that would ignore Route guards reject 3 and 4. */
+/** Picks the file version. Release 0.1 can read version 1. Servers that would ignore an access restriction reject 3 to 5. */
 function formatFor({ revisions }: SavedResources): FileFormat {
   if (revisions.every(isBalancingOnlyPolicy)) return { ...POLICY_FILE, version: 1 };
-  const routes = revisions.filter(({ key }) => splitResourceKey(key).kind === ROUTE_KIND);
-  const latest = new Map(
-    routes.toSorted((a, b) => a.revision - b.revision).map((one) => [one.key, one]),
-  );
-  const specs = Array.from(latest.values(), ({ spec = "{}" }) => JSON.parse(spec));
-  if (specs.some(hasGuardFields)) return POLICY_FILE;
+  if (currentSpecs(revisions, NAMESPACE_ACCESS_KIND).length > 0) return POLICY_FILE;
+  const specs = currentSpecs(revisions, ROUTE_KIND).map((spec) => JSON.parse(spec));
+  if (specs.some(hasGuardFields)) return { ...POLICY_FILE, version: 4 };
   return { ...POLICY_FILE, version: specs.some(hasGuards) ? 3 : 2 };
+}
+
+function currentSpecs(revisions: readonly Revision[], kind: string): string[] {
+  const ofKind = revisions.filter(({ key }) => splitResourceKey(key).kind === kind);
+  const latest = new Map(
+    ofKind.toSorted((a, b) => a.revision - b.revision).map((one) => [one.key, one]),
+  );
+  return [...latest.values()].flatMap(({ spec }) => spec ?? []);
 }
 
 function load(path: string, problem: (reason: string) => void): SavedResources | undefined {

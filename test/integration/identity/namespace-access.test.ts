@@ -1,0 +1,55 @@
+import { expect, onTestFinished, test } from "vitest";
+import { ineffectiveProtectionWarnings } from "../../../src/apps/cli/resources/idle-guards.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { testAuthority } from "../../support/identity/test-identity.ts";
+import { aMeshWithIdentities } from "../../support/mesh/joined-mesh.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { aRoutedMesh } from "../../support/mesh/routed-mesh.ts";
+
+const ca = await testAuthority();
+const name = { kind: "NamespaceAccess", namespace: "default", name: "default" };
+
+test("an isolated namespace protects a later service, whatever its Access allows, until the resource is deleted", async () => {
+  const mesh = await aMeshWithIdentities();
+  await mesh.apply(name.kind, {}, name);
+  await mesh.beside(
+    await ca.identity("orders"),
+    (await aServer((_, response) => response.end("ok"))).port,
+  );
+  const [web, staged] = [
+    await mesh.agent(await ca.identity("web")),
+    await mesh.agent(await ca.identity("staging/web")),
+  ];
+  await Promise.all([web.sees(), staged.sees()]);
+  const statuses = async () => [(await web.ask()).status, (await staged.ask()).status];
+  expect((await staged.ask()).body).toContain(
+    "add an exception to NamespaceAccess default/default",
+  );
+  await mesh.apply("Access", { audit: true, allow: [{ callers: ["staging/*"] }] });
+  expect(await statuses()).toEqual([200, 403]);
+  await mesh.apply(name.kind, { exceptions: [{ callers: ["staging/web"] }] }, name);
+  expect(await statuses()).toEqual([200, 200]);
+  await mesh.apply("Access", { allow: [{ callers: ["staging/*"] }] });
+  await mesh.apply(name.kind, {}, name);
+  expect(await statuses()).toEqual([403, 403]);
+  const api = connectApi(mesh.address);
+  onTestFinished(() => api.close());
+  await api.resources.deleteResource({ name, etag: "", validateOnly: false, requestId: "" });
+  await waitUntil(async () => expect(await statuses()).toEqual([403, 200]));
+});
+
+test("a misnamed NamespaceAccess is rejected, and one in an unsecured mesh is reported as not enforced", async () => {
+  const mesh = await aRoutedMesh();
+  await mesh.instance("v1-a");
+  await expect(mesh.route({}, "production", name.kind)).rejects.toThrow(
+    "named after its namespace",
+  );
+  await mesh.route({}, "default", name.kind);
+  const { resource = expect.unreachable() } = await mesh.api.resources.getResource({ name });
+  expect(await ineffectiveProtectionWarnings(mesh.api, [resource])).toEqual([
+    expect.stringContaining("is not enforced for orders"),
+  ]);
+  const { services } = await mesh.api.admin.listCallers({ namespace: "", service: "" });
+  expect(services).toMatchObject([{ isIsolated: true, hasRules: false, unguardedCount: 1 }]);
+});
