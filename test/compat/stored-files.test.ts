@@ -8,6 +8,7 @@ import {
   openFileStore,
   readResourceFile,
 } from "../../src/apps/control-plane/resources/io/file-store.ts";
+import { NAMESPACE_ACCESS } from "../../src/apps/control-plane/service-access/namespace-access-kind.ts";
 import { StateFiles } from "../../src/apps/control-plane/state-files.ts";
 import { createEndpointFile } from "../../src/client/endpoint-file/endpoint-file.ts";
 import { openRegistryStore } from "../../src/registry/store/file-registry-store.ts";
@@ -261,4 +262,21 @@ test("a Route with access restrictions, written by commit 44ace9bc, loads comple
   const store = openFileStore(join(copyFixturesToFolder("44ace9bc/policies"), "policies"), clock);
   const { spec = "" } = store.history.get(resourceKey("Route", serviceKey("shop", "edge"))) ?? {};
   expect(routeSchema.parse(JSON.parse(spec))).toEqual(contents.GUARDED_ROUTE);
+});
+
+test("a NamespaceAccess written by commit 2e5361a4 loads completely, and only its deletion lets older servers read the file", async () => {
+  const folder = copyFixturesToFolder("2e5361a4/policies");
+  const store = openFileStore(join(folder, "policies"), clock);
+  const key = resourceKey("NamespaceAccess", serviceKey("shop", "shop"));
+  expect(NAMESPACE_ACCESS.schema.parse(JSON.parse(store.history.get(key)?.spec ?? ""))).toEqual(
+    contents.NAMESPACE_ACCESS,
+  );
+  for (const [spec, version] of [
+    ["{}", "5"],
+    [undefined, "2"],
+  ] as const) {
+    await store.write({ key, spec, expected: "", changedBy: "test", changeId: version });
+    expect(readFolderFiles(folder)["policies"]?.split(" ")[1]).toBe(version);
+  }
+  await store.close();
 });

@@ -105,7 +105,7 @@ async function deploy(fixture: Fixture): Promise<void> {
   };
   await agent(
     "orders",
-    `--service shop/orders --port ${OUTSIDE.orders} --health /healthz --address ${NODE_IP}`,
+    `--namespace shop --service orders --port ${OUTSIDE.orders} --health /healthz --address ${NODE_IP}`,
   );
   await waitUntil(
     "the machine serves",
