@@ -127,8 +127,17 @@ function decideOne<Request extends RouteRequest>(
   const { path } = choice ?? given;
   const { rewrite, redirect: wanted } = rule.spec;
   const guards =
-    choice?.guards &&
-    guardsAfterRewrites(rules, request, choice, given.path, earlier?.changes?.host, rule);
+    choice && rules.isGuarded
+      ? guardsAfterRewrites(
+          rules,
+          request,
+          choice,
+          given.path,
+          earlier?.changes?.host,
+          rule,
+          facts.caller,
+        )
+      : undefined;
   const refusal = refusalOf(rules, choice, guards, request, facts);
   const redirect = refusal ? undefined : redirectOf(wanted, request, given.strippedPrefix + path);
   const strippedPrefix =

@@ -54,6 +54,7 @@ export function checkEntry<Request extends RouteRequest>(
     target.path,
     target.changes?.host,
     undefined,
+    facts.caller,
   );
   // A CORS preflight is matched as the request that it announces, which is safe only if the CORS filter responds to it.
   const needsFilters = rule.isGuarded || guards.length > 0 || preflightMethod(request) !== "";
@@ -73,13 +74,15 @@ export function checkEntry<Request extends RouteRequest>(
  * @param rule the service's own rule that routes the request, if any
  */
 export function guardsAfterRewrites(
-  { guards, service }: ServiceRules,
+  rules: ServiceRules,
   request: RouteRequest,
   choice: RuleSelection,
   path: string,
   host: string | undefined,
   rule: CompiledRule | undefined,
+  caller: () => string,
 ): readonly Guard[] {
+  const { guards, service } = rules;
   const found = choice.guards ?? [];
   // A path that is rewritten for another service names a page of that service, which this Route's guards do not describe.
   const isRewritten =
@@ -88,13 +91,38 @@ export function guardsAfterRewrites(
   if (host === undefined && !isRewritten) return found;
   const arriving = locationOf(request, host, path);
   const leaving = isRewritten && locationOf(request, rule.spec.rewrite?.host ?? host, choice.path);
-  return guards.filter(
+  const covering = guards.filter(
     (guard) =>
       found.includes(guard) ||
       guard.appliesTo(...arriving) ||
       // An exception names the path that clients request, so it holds whatever the same Route rewrites that path to.
       (leaving && guard.appliesTo(...leaving) && !guard.exempts(...arriving)),
   );
+  const ofHost = host === undefined ? [] : rulesAt(rules, arriving, path, caller);
+  const skipped = ofHost.filter((one) => one !== choice.match?.target);
+  return [...covering, ...skipped.flatMap((one) => rules.ruleGuards.get(one) ?? [])];
+}
+
+/** Returns the rule for a location. If the path's spelling evades guarded rules, returns those rules instead. */
+function rulesAt(
+  rules: ServiceRules,
+  [request, , readings]: Parameters<Guard["appliesTo"]>,
+  path: string,
+  caller: () => string,
+): CompiledRule[] {
+  const target = { path, strippedPrefix: "" };
+  const { match, isAmbiguous } = chooseRule(
+    rules,
+    request,
+    target,
+    { caller },
+    { keepsPath: true },
+  );
+  const query = path.slice(withoutQuery(path).length);
+  const matches = isAmbiguous
+    ? readings.map((one) => rules.guardIndex?.find(request, one + query, caller))
+    : [match];
+  return [...new Set(matches.flatMap((one) => one?.target ?? []))];
 }
 
 function locationOf(

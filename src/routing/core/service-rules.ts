@@ -86,6 +86,8 @@ export interface ServiceRules {
   /** The index of the guarded rules, for the paths that `lenientPathReadings` returns; `undefined` if no rule is guarded. */
   readonly guardIndex: MatchIndex<CompiledRule> | undefined;
   readonly guards: readonly Guard[];
+  /** The access filters of each rule that has any, for requests that match the rule only under a rewritten host. */
+  readonly ruleGuards: ReadonlyMap<CompiledRule, Guard>;
   /** Whether the Route has guards or guarded rules. */
   readonly isGuarded: boolean;
   /** Removes the request headers in which the Route's filters pass a verified identity, so clients cannot forge them. */
@@ -168,6 +170,7 @@ export function compileRules(
     guards: (route.guards ?? []).map((spec, i) =>
       guardOf(guardName(spec, i), spec, service, readers),
     ),
+    ruleGuards: ruleGuardsOf(rules, service, readers),
     isGuarded: hasGuards(route),
     identityHeaderRemoval: identityHeaderRemovalOf(route),
     errorPages: route.errorPages && compileErrorPages(route.errorPages, service, readers),
@@ -180,6 +183,20 @@ export function compileRules(
 function identityHeaderRemovalOf({ guards, rules }: RouteSpec): MessageChanges | undefined {
   const request = compileHeaderChanges(commonRequestHeaders({ guards, rules }));
   return request && { host: undefined, request, response: undefined };
+}
+
+function ruleGuardsOf(
+  rules: readonly CompiledRule[],
+  service: ServiceKey,
+  readers: SpecValueParsers,
+): ServiceRules["ruleGuards"] {
+  const guards = new Map<CompiledRule, Guard>();
+  for (const rule of rules) {
+    const { networks, jwt, externalAuth } = rule.spec;
+    if (networks ?? jwt ?? externalAuth)
+      guards.set(rule, guardOf(rule.name, { networks, jwt, externalAuth }, service, readers));
+  }
+  return guards;
 }
 
 function guardOf(
