@@ -30,6 +30,7 @@ test.each<[RuleSpec, object]>([
   [{ matches: under("/api"), rewrite: { prefix: "/v2" } }, NOTHING],
   [{ matches: under("/api"), rewrite: { path: "/v1/admin" } }, under("/api")],
   [{ matches: under("/api"), rewrite: { path: "/v1" } }, NOTHING],
+  [{ matches: under("/v1"), rewrite: { prefix: "/v2" } }, under("/v1/admin")],
   [
     { matches: [{ path: { regex: "/(.*)" } }], rewrite: { path: "/$1" } },
     [{ path: { regex: "/(.*)" } }],

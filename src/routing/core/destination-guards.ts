@@ -4,7 +4,7 @@ import { commonRequestHeaders, withRemovedHeaders } from "./guarded-route.ts";
 import { type Area, areaOf, unavailableRule, withCommonPath } from "./guards-as-rules.ts";
 import { commonHost, hostName, isUnderPrefix, pathOf } from "./request-match.ts";
 import type { MatchSpec, RewriteSpec, RouteSpec, RuleSpec } from "./route-spec.ts";
-import type { CompiledRule, ServiceRules } from "./service-rules.ts";
+import type { ServiceRules } from "./service-rules.ts";
 
 /** If one match overlaps more guarded locations than this, all its requests fail. This limits the Route's size. */
 const MAX_CLOSED_PER_MATCH = 64;
@@ -31,7 +31,7 @@ export function withDestinationGuards(
     ]),
   );
   const ownAreas = guardedAreas(route.guards);
-  const closedMatches = ({ spec }: CompiledRule, services: readonly ServiceKey[]): MatchSpec[] => {
+  const closedMatches = (spec: RuleSpec, services: readonly ServiceKey[]): MatchSpec[] => {
     const guarded = [...new Set(services)].flatMap((key) =>
       key === route.service && spec.rewrite ? ownAreas : (areas.get(key) ?? []),
     );
@@ -40,16 +40,16 @@ export function withDestinationGuards(
       return parts.length > MAX_CLOSED_PER_MATCH ? match : parts;
     });
   };
-  const closed = route.rules.flatMap((rule) =>
-    closedMatches(
-      rule,
-      rule.split.backends.map(({ service }) => service),
-    ),
-  );
+  const closed = route.rules.flatMap(({ spec, split }) => {
+    const services = split.backends.map(({ service }) => service);
+    // gRPC libraries ignore rewrites, so their requests arrive with the original path.
+    const original = spec.rewrite ? closedMatches({ matches: spec.matches }, services) : [];
+    return [...closedMatches(spec, services), ...original];
+  });
   if (closed.length === 0 && destinations.length === 0) return route.spec;
   const rules = route.rules.map((rule): RuleSpec => {
     const mirrored = rule.handling.mirror?.backend.service;
-    const reachesGuard = mirrored !== undefined && closedMatches(rule, [mirrored]).length > 0;
+    const reachesGuard = mirrored !== undefined && closedMatches(rule.spec, [mirrored]).length > 0;
     const reached = [mirrored, ...rule.split.backends.map(({ service }) => service)];
     const identityHeaders = destinations
       .filter(({ service }) => reached.includes(service))
@@ -67,7 +67,8 @@ export function withDestinationGuards(
   // matches with equal precedence wins.
   let name = "destination-guards";
   while (rules.some((rule) => rule.name === name)) name += "-2";
-  const matches = closed.length > 0 ? closed : [UNUSED_MATCH];
+  const distinct = new Map(closed.map((match) => [JSON.stringify(match), match]));
+  const matches = closed.length > 0 ? [...distinct.values()] : [UNUSED_MATCH];
   return { ...route.spec, rules: [unavailableRule({ name, matches }), ...rules] };
 }
 

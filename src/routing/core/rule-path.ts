@@ -103,15 +103,30 @@ function escaped(character: string): string {
   return `%${character.charCodeAt(0).toString(16)}`;
 }
 
+const CAPITALS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
+
 const PATTERN_TOKEN =
-  /\(\?<[^>]*>|\\(?:x[\dA-Fa-f]{2}|u[\dA-Fa-f]{4}|c[A-Za-z]|.)|\[(?:\\.|[^\]\\])*\]|[A-Z]/gs;
+  /\(\?<[^>]*>|\\(?:x[\dA-Fa-f]{2}|u[\dA-Fa-f]{4}|c[A-Za-z]|.)|\[(?:\\.|[^\]\\])*\]|[A-Za-z]/gs;
 
 /** Extends a regular expression to match lower-case text too. The linear-time engine has no case-insensitive flag. */
 export function alsoMatchLowerCase(source: string): string {
+  return alsoMatchOtherCase(source, CAPITALS, (letters) => letters.toLowerCase());
+}
+
+/** Extends a regular expression to match upper-case text too. Unlike a flag, this never narrows a class such as `[^a-z]`. */
+export function alsoMatchUpperCase(source: string): string {
+  return alsoMatchOtherCase(source, CAPITALS.toLowerCase(), (letters) => letters.toUpperCase());
+}
+
+function alsoMatchOtherCase(
+  source: string,
+  alphabet: string,
+  convert: (letters: string) => string,
+): string {
   return source.replace(PATTERN_TOKEN, (token) => {
     if (token.startsWith("(")) return token;
-    const capitals = "ABCDEFGHIJKLMNOPQRSTUVWXYZ".match(new RegExp(token, "g"))?.join("");
-    return capitals ? `(?:${token}|[${capitals.toLowerCase()}])` : token;
+    const letters = alphabet.match(new RegExp(token, "g"))?.join("");
+    return letters ? `(?:${token}|[${convert(letters)}])` : token;
   });
 }
 

@@ -94,13 +94,26 @@ async function scenario(stage: Stage) {
   await apply([
     at("/admin", guard),
     { matches: [{ path: { prefix: "/own" }, caller: "a" }], ...guard },
+    at("/$a+b", guard),
+    { matches: [{ path: { exact: "/keys" } }, { host: "admin.example" }], ...guard },
+    // This expression is close to Envoy's size limit, which ignoring case must not exceed.
+    { matches: [{ path: { regex: `/users/[^/]+/[a-z]+/.*|/${"ks".repeat(24)}` } }], ...guard },
   ]);
-  const statuses = ["/admin/a", "/a/../admin", "/%61dmin", "/own", "/a%20b"].map((path) =>
-    ask(path),
-  );
-  expect((await Promise.all(statuses)).map(({ status }) => status)).toEqual([
-    503, 503, 503, 503, 200,
-  ]);
+  const closed = [
+    "/admin/a",
+    "/a/../admin",
+    "/%61dmin",
+    "/own",
+    "/ADMIN",
+    "/keys/",
+    "/keys/a/..",
+    "/$a%2Bb",
+    "/USERS/7/A/b",
+  ];
+  for (const path of closed) expect((await ask(path)).status, path).toBe(503);
+  expect((await ask("/", { host: "admin.example.:80" })).status).toBe(503);
+  for (const path of ["/a%20b", "/a%2Cb", "/Administer", "/keys/a", "/.well-known", "/Users/7"])
+    expect((await ask(path)).status, path).toBe(200);
 
   let isChanging = true;
   const bodies = new Set<string>();

@@ -4,6 +4,7 @@ import type { CompiledMatch, MatchCondition } from "../../../../routing/core/req
 import { ignoredFields, mandatoryFiltersOf } from "../../../../routing/core/route-fields.ts";
 import type { CompiledRule, ServiceRules } from "../../../../routing/core/service-rules.ts";
 import { clusterName, type XdsResourceName } from "../../../../routing/core/xds-resource-name.ts";
+import { withClosedSpellings } from "./closed-paths.ts";
 
 /** Decides which routing rules each kind of xDS client supports. Clients ACK even the settings they ignore. */
 
@@ -53,14 +54,6 @@ export function splitClusterNames({ service: key, rules, fallback }: ServiceRule
     .map(({ name }) => clusterName({ key, port: undefined, split: name }));
 }
 
-/** Matches non-normalized paths. Envoy does not normalize paths, so such a path could bypass a deny-all rule. */
-const UNUSUAL_PATHS = {
-  host: "*",
-  pathKind: "regex",
-  path: String.raw`.*(//|/\.\.?/|%(2[D-Fd-f]|[3-7])|[;\\]).*`,
-  conditions: [],
-} as const;
-
 /**
  * Drops the conditions that a client cannot test from a deny-all rule. Skipping the rule instead would send its
  * requests to a broader rule.
@@ -80,9 +73,8 @@ export function matchesForClient(
   client: XdsClientKind,
   { index }: ServiceRules,
 ): CompiledMatch<CompiledRule>[] {
-  const closed = index.matches.find(({ target }) => isFailClosedRule(target.spec));
-  const first = closed && isEnvoy(client) ? [{ ...closed, ...UNUSUAL_PATHS }] : [];
-  return [...first, ...index.matches].flatMap((given) => {
+  const matches = isEnvoy(client) ? withClosedSpellings(index.matches) : index.matches;
+  return matches.flatMap((given) => {
     const match = isFailClosedRule(given.target.spec)
       ? dropUntestableConditions(client, given)
       : given;

@@ -15,6 +15,7 @@ import type { FractionalPercent } from "../../../../gen/envoy/type/v3/percent.ts
 import type { Any } from "../../../../gen/google/protobuf/any.ts";
 import { grpcCodeOfHttpStatus } from "../../../../proxy/core/grpc-status.ts";
 import type { InjectedFault } from "../../../../routing/core/fault.ts";
+import { isFailClosedRule } from "../../../../routing/core/guarded-route.ts";
 import type { HeaderChanges } from "../../../../routing/core/message-changes.ts";
 import {
   type CompiledMatch,
@@ -62,6 +63,7 @@ export function encodeRoute(content: Extract<XdsContent, { type: "route" }>): Ui
   };
   const match = {
     pathSpecifier: { $case: "prefix", value: "" } as const,
+    caseSensitive: undefined,
     headers: [],
     queryParameters: [],
   };
@@ -77,7 +79,9 @@ export function encodeRoute(content: Extract<XdsContent, { type: "route" }>): Ui
         : [...own, prefixMatch(routing.rules.fallback, "")].flatMap((one) =>
             routesOf(one, { ...routing, action }),
           );
-    return { name: host === "*" ? name : host, domains: [host], routes };
+    if (host === "*") return { name, domains: [host], routes };
+    // Agents ignore a host's final dot, but Envoy does not. Envoy rejects a domain that is listed twice.
+    return { name: host, domains: hosts.has(`${host}.`) ? [host] : [host, `${host}.`], routes };
   });
   const ignorePortInHostMatching = hosts.size > 1;
   return RouteConfiguration.encode({ name, virtualHosts, ignorePortInHostMatching }).finish();
@@ -105,6 +109,7 @@ function routesOf(match: CompiledMatch<CompiledRule>, translation: Translation):
     ...common,
     match: {
       pathSpecifier,
+      caseSensitive: isProxy && isFailClosedRule(spec) ? false : undefined,
       headers: [...of("method"), ...of("header")].map(headerMatcher),
       queryParameters: of("query").map(({ name, text }) => ({
         name,

@@ -8,7 +8,7 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Any } from "../../../../google/protobuf/any.ts";
 import { Duration } from "../../../../google/protobuf/duration.ts";
-import { UInt32Value } from "../../../../google/protobuf/wrappers.ts";
+import { BoolValue, UInt32Value } from "../../../../google/protobuf/wrappers.ts";
 import { RegexMatchAndSubstitute, RegexMatcher } from "../../../type/matcher/v3/regex.ts";
 import { StringMatcher } from "../../../type/matcher/v3/string.ts";
 import { HeaderValueOption, RuntimeFractionalPercent } from "../../core/v3/base.ts";
@@ -95,6 +95,7 @@ export interface RouteMatch {
     | { $case: "safeRegex"; value: RegexMatcher }
     | { $case: "pathSeparatedPrefix"; value: string }
     | undefined;
+  caseSensitive: boolean | undefined;
   headers: HeaderMatcher[];
   queryParameters: QueryParameterMatcher[];
 }
@@ -739,7 +740,7 @@ export const RedirectAction: MessageFns<RedirectAction> = {
 };
 
 function createBaseRouteMatch(): RouteMatch {
-  return { pathSpecifier: undefined, headers: [], queryParameters: [] };
+  return { pathSpecifier: undefined, caseSensitive: undefined, headers: [], queryParameters: [] };
 }
 
 export const RouteMatch: MessageFns<RouteMatch> = {
@@ -757,6 +758,9 @@ export const RouteMatch: MessageFns<RouteMatch> = {
       case "pathSeparatedPrefix":
         writer.uint32(114).string(message.pathSpecifier.value);
         break;
+    }
+    if (message.caseSensitive !== undefined) {
+      BoolValue.encode({ value: message.caseSensitive! }, writer.uint32(34).fork()).join();
     }
     for (const v of message.headers) {
       HeaderMatcher.encode(v!, writer.uint32(50).fork()).join();
@@ -810,6 +814,14 @@ export const RouteMatch: MessageFns<RouteMatch> = {
             }
 
             message.pathSpecifier = { $case: "pathSeparatedPrefix", value: reader.string() };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.caseSensitive = BoolValue.decode(reader, reader.uint32()).value;
             continue;
           }
           case 6: {
