@@ -18,6 +18,8 @@ export const LATENCY_BOUNDS_MS: readonly number[] = Array.from(
 
 export const LATENCY_BUCKET_COUNT = BOUND_COUNT + 1;
 
+const FIRST_UNBOUNDED_HALF = 2 * BOUND_COUNT - 1;
+
 /** The ratio from the centre of a half bucket to its bounds. It limits a quantile's error to 9.1 %. */
 const QUARTER_BUCKET = 2 ** (1 / (4 * BOUNDS_PER_DOUBLING));
 
@@ -58,11 +60,23 @@ export function bucketsSince(now: readonly number[], earlier: readonly number[] 
 }
 
 /** Counts the latencies above `limitMs`. Like a quantile, each latency is taken as the middle of its half bucket. */
-export function countSlowerThan({ latency }: LatencyHistogram, limitMs: number): number {
+export function countSlowerThan(histogram: LatencyHistogram, limitMs: number): number {
+  const { latency } = histogram;
+  if (halfBucketOf(limitMs) >= FIRST_UNBOUNDED_HALF) return countUnboundedAbove(histogram, limitMs);
   let count = 0;
   for (let i = halfBucketOf(limitMs * QUARTER_BUCKET); i < latency.length; i++)
     count += latency[i] ?? 0;
   return count;
+}
+
+/** The last bucket has no upper bound, so its latencies are judged by their mean, which the sum reveals. */
+function countUnboundedAbove({ latency, latencySumMs }: LatencyHistogram, limitMs: number): number {
+  let [count, sumMs] = [0, latencySumMs];
+  for (const [i, inBucket] of latency.entries()) {
+    if (i >= FIRST_UNBOUNDED_HALF) count += inBucket;
+    else sumMs -= (inBucket * halfBucketBoundMs(i)) / QUARTER_BUCKET;
+  }
+  return sumMs > count * limitMs ? count : 0;
 }
 
 /** The percentiles that Weir displays. They are accurate to 10 %, and `undefined` without samples. */

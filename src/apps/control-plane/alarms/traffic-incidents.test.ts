@@ -8,12 +8,16 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../../test/support/harness/scratch-folder.ts";
 import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
-import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
+import {
+  aTrafficReport,
+  equalLatencies,
+} from "../../../../test/support/telemetry/traffic-reports.ts";
 import { ALARMS_FILE } from "../../../shared/files/formats.ts";
 import type { ControlPlane } from "../start.ts";
 import { StateFiles } from "../state-files.ts";
 import { alarmPages } from "./alarm-views.ts";
 import { AlarmMonitor, type AlarmsOptions } from "./alarms.ts";
+import { TrafficIncidentMonitor } from "./traffic-incidents.ts";
 
 function monitor(plane: ControlPlane, more: Pick<AlarmsOptions, "clock"> & Partial<AlarmsOptions>) {
   const settings = { channels: [], rules: {}, resolveAfterMs: 60_000, groupWaitMs: 0 };
@@ -90,4 +94,21 @@ test("a new replica learns of a failing service from its peer, and both replicas
   call(two.plane, 26, 0);
   await pair.pass(15_000);
   expect(isFailing()).toEqual([false, false]);
+});
+
+test("a replica that restarts with a higher latency threshold does not continue a latency incident", () => {
+  const clock = new FakeClock();
+  const plane = withOrders(aControlPlane(clock));
+  const former = new TrafficIncidentMonitor(plane, clock);
+  former.start();
+  const row = { operation: "", endpoint: "a", outcome: "success", cause: "", count: 9 } as const;
+  plane.traffic.reported(aTrafficReport({ requests: [{ ...row, ...equalLatencies(9, 3_000) }] }));
+  clock.advance(2_000);
+  const adoptedCounts = [2_000, 9_000].map((limit) => {
+    const restarted = new TrafficIncidentMonitor(plane, clock);
+    restarted.reconfigure({ "service-slow": { limit } });
+    restarted.adopt(former.poll());
+    return restarted.poll().length;
+  });
+  expect(adoptedCounts).toEqual([1, 0]);
 });

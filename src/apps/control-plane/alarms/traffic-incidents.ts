@@ -21,6 +21,8 @@ export const sharedIncidentSchema = z
     missingSuccesses: z.number(),
     operation: z.string(),
     cause: z.string(),
+    /** For the symptom `slow`, the latency threshold that the requests exceeded. */
+    aboveMs: z.number().optional(),
   })
   .refine(({ failures, total }) => failures <= total);
 
@@ -61,12 +63,15 @@ export class TrafficIncidentMonitor {
     this.health.forgetMissing(mayExist, nowMs);
     return this.health.incidents(mayExist, nowMs).map(({ sinceLastFailureMs, ...incident }) => ({
       ...incident,
+      ...(incident.symptom === "slow" && { aboveMs: this.health.thresholds.slow }),
       lastFailureAtMs: Math.round(wallMs - sinceLastFailureMs),
     }));
   }
 
   adopt(shared: readonly SharedIncident[]): void {
-    const incidents = shared.flatMap(({ lastFailureAtMs, ...incident }) => {
+    const incidents = shared.flatMap(({ lastFailureAtMs, aboveMs, ...incident }) => {
+      // Requests that exceeded a lower latency threshold may be within this replica's threshold.
+      if (aboveMs !== undefined && aboveMs < this.health.thresholds.slow) return [];
       const symptom = TRAFFIC_SYMPTOMS.find((one) => one === incident.symptom);
       const sinceLastFailureMs = Math.max(0, this.#clock.wallMs() - lastFailureAtMs);
       const service = incident.service as ServiceKey;

@@ -29,6 +29,10 @@ export class MeshHealth {
     return this.#services;
   }
 
+  get thresholds(): TrafficThresholds {
+    return this.#thresholds;
+  }
+
   setThresholds(thresholds: TrafficThresholds): void {
     this.#thresholds = thresholds;
     for (const health of this.#services.values()) health.setThresholds(thresholds);

@@ -81,3 +81,15 @@ test("a caller that fails every ten minutes counts as stopped after thirty minut
   failAt(20);
   expect([50, 51].map(isCalledAt)).toEqual([true, false]);
 });
+
+test.each([
+  [1, []],
+  [6, ["slow"]],
+])(
+  "with a threshold of 5 minutes, requests of %i minutes cause the incidents %j",
+  (minutes, symptoms) => {
+    const health = new ServiceHealth({ ...THRESHOLDS, slow: 5 * MINUTE_MS });
+    health.record(requests(equalLatencies(10, minutes * MINUTE_MS)), 0);
+    expect(Object.keys(health.incidents(0))).toEqual(symptoms);
+  },
+);
