@@ -125,10 +125,25 @@ groups:
           summary: "The Route of {{ $labels.service }} sends requests to a destination that does not exist"
           description: "`weir check` names the rule. Correct the Route, or start instances that match it."
 
+      - alert: WeirServicePortClosed
+        expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-port-closed"})
+        labels: { severity: critical }
+        annotations:
+          summary: "A local port for {{ $labels.service }} refuses connections although the service has healthy instances"
+          description: "`weir check` names the agent, the port and the cause."
+
       - alert: WeirServiceAlarm
         # Covers older replicas, which export only the number of their alarms.
-        expr: max by (cluster, rule) (weir_alarms{rule=~"service-.*"}) > 0 unless on (cluster, rule) weir_service_alarm_ratio
+        expr: max by (cluster, rule) (weir_alarms{rule=~"service-.*",severity="error"}) > 0 unless on (cluster, rule) weir_service_alarm_ratio
         labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} services have the alarm {{ $labels.rule }}"
+          description: "`weir check` names the services and the causes."
+
+      - alert: WeirServiceWarning
+        # Covers the warnings of older replicas.
+        expr: max by (cluster, rule) (weir_alarms{rule=~"service-.*",severity="warning"}) > 0 unless on (cluster, rule) weir_service_alarm_ratio
+        labels: { severity: warning }
         annotations:
           summary: "{{ $value }} services have the alarm {{ $labels.rule }}"
           description: "`weir check` names the services and the causes."
@@ -461,7 +476,7 @@ groups:
         # The kernel refuses these connections, so request counters understate them.
         expr: |
           count by (cluster, service) (weir_agent_upstream_closed == 1)
-          unless on (cluster, service) ALERTS{alertname="WeirServiceEmpty"}
+          unless on (cluster, service) ALERTS{alertname=~"WeirServiceEmpty|WeirServicePortClosed"}
         for: 5m
         labels: { severity: critical }
         annotations:

@@ -94,7 +94,7 @@ const HEALTHY: Readonly<Record<string, string>> = {
 
 function serviceAlarm(rule: string) {
   return {
-    [`weir_alarms{instance="a",rule="${rule}"}`]: "1",
+    [`weir_alarms{instance="a",rule="${rule}",severity="error"}`]: "1",
     [`weir_service_alarm_ratio{instance="a",rule="${rule}",service="s"}`]: "0.3",
   };
 }
@@ -109,7 +109,9 @@ const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   WeirServiceSlow: serviceAlarm("service-slow"),
   WeirServiceEmpty: serviceAlarm("service-without-endpoints"),
   WeirRouteFailing: serviceAlarm("service-route-fails"),
-  WeirServiceAlarm: { 'weir_alarms{instance="a",rule="service-slow"}': "1" },
+  WeirServicePortClosed: serviceAlarm("service-port-closed"),
+  WeirServiceAlarm: { 'weir_alarms{instance="a",rule="service-errors",severity="error"}': "1" },
+  WeirServiceWarning: { 'weir_alarms{instance="a",rule="service-slow",severity="warning"}': "1" },
   WeirRequestsUnrouted: { 'weir_agent_unrouted_total{instance="c"}': "+12" },
   WeirUpstreamClosed: { 'weir_agent_upstream_closed{instance="c",service="t"}': "1" },
   WeirRequestsInvalid: { 'weir_agent_rejected_total{instance="c"}': "+120" },
