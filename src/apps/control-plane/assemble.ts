@@ -25,6 +25,11 @@ import type { ClusterTrust } from "../../shared/core/trust.ts";
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import type { ReplicaAddress } from "../../shared/grpc/client/destination.ts";
 import type { Authorizer } from "../../shared/listener/authorizer.ts";
+import {
+  DropCounter,
+  REPLICA_DROPS,
+  type ReplicaDropCounter,
+} from "../../shared/log/drop-counter.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { NameResolver } from "../../shared/network/name-resolver.ts";
 import { StreamTurnover } from "../../shared/streams/stream-turnover.ts";
@@ -131,14 +136,16 @@ export function assembleReplica(
   const turnover = newTurnover(options, epoch, others.peers);
   const sessions = new AttachSessions(registry, turnover, clock, contact);
   const encoder = encoderOf(options.encoder, others.positions);
+  const drops = new DropCounter(log, clock, REPLICA_DROPS);
   const traffic = new MeshTraffic(
     clock,
     replicaId,
     registry.records,
     trafficPeers(options.cluster),
+    drops,
   );
   const told = (one: ServiceTraffic) => traffic.reported(one);
-  const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told };
+  const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told, drops };
   const limits = limitsOf(options, discovery, () => others.hearsAll() && contact.hearsAll);
   // Settling also waits for the longest restored lease (up to 5 min). That extra wait adds no instances, so skip it.
   const reconnectedAtMs = clock.nowMs() + (options.settleAfterMs ?? DEFAULT_SETTLE_AFTER_MS);
@@ -173,7 +180,8 @@ export function assembleReplica(
     resources,
     delivery,
     storeHealth,
-    statusReports: statusReportsOf(options, cluster),
+    statusReports: statusReportsOf(options, cluster, drops),
+    drops,
     rights: followRights(options, delivery, registry),
     replica,
   };
@@ -232,10 +240,11 @@ function limitsOf(options: ControlPlaneOptions, discovery: Discovery, hearsAll: 
 function statusReportsOf(
   options: ControlPlaneOptions,
   cluster: Cluster | undefined,
+  drops: ReplicaDropCounter,
 ): StatusReports {
   const isReadByAll = (): boolean =>
     (cluster?.releases.waitingFor("status")?.replicaIds.length ?? 0) === 0;
-  return new StatusReports({ ...options, isReadByAll, peers: options.cluster });
+  return new StatusReports({ ...options, drops, isReadByAll, peers: options.cluster });
 }
 
 function trafficPeers(cluster: ClusterOptions | undefined): TrafficPeers | undefined {

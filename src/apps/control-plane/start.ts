@@ -13,6 +13,7 @@ import { longestLeaseMs, nextEpoch, restoreRegistry } from "../../registry/resto
 import { SnapshotScheduler } from "../../registry/snapshot-scheduler.ts";
 import type { LoadedState } from "../../registry/store/registry-store.ts";
 import { Rebalancer } from "../../replication/rebalancer.ts";
+import type { ReplicaDropCounter } from "../../shared/log/drop-counter.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { StreamTurnover } from "../../shared/streams/stream-turnover.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
@@ -51,6 +52,7 @@ export interface ControlPlane extends StepResults<"assemble"> {
   readonly resources: Resources;
   readonly traffic: MeshTraffic;
   readonly statusReports: StatusReports;
+  readonly drops: ReplicaDropCounter;
   readonly rights: Rights;
   readonly features: OpenedFeatures;
   /** Moves client streams to a replica that has newly joined the cluster. */

@@ -1,6 +1,8 @@
 import type { LimitDemand, LimitShare, LimitShares } from "../../routing/core/limits/limit-spec.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
+import { quoteUntrusted } from "../../shared/core/text.ts";
+import type { ReplicaDropCounter } from "../../shared/log/drop-counter.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { hasNoInstanceFailure } from "../../telemetry/core/request-rows.ts";
 import type { AgentTapResponse } from "../../telemetry/core/tap/tap.ts";
@@ -29,6 +31,7 @@ export interface WatchContext {
   readonly questions: PendingTapQuestions;
   /** Receives agents' traffic reports. Default: reports are dropped. */
   readonly traffic?: ((traffic: ServiceTraffic) => void) | undefined;
+  readonly drops?: ReplicaDropCounter | undefined;
   readonly limits?: SharedLimitSource | undefined;
   readonly closed: (watcher: Watcher, isGoodbye: boolean) => void;
 }
@@ -137,6 +140,7 @@ export class OpenWatchStream implements WatchSession {
     const key = keyOf(report);
     if (report.isServed) {
       if (discovery.find(key)?.exists) traffic?.(report);
+      else this.#countDropped(key);
       return;
     }
     const view = this.#watcher.subscriptions.get(key)?.view;
@@ -145,6 +149,12 @@ export class OpenWatchStream implements WatchSession {
       traffic?.(report);
     else if (report.unavailable > 0 && !discovery.find(key)?.exists)
       traffic?.({ ...report, isUnknown: true });
+    else this.#countDropped(key);
+  }
+
+  #countDropped(service: string): void {
+    const cause = "their service does not exist, or their agent does not watch it";
+    this.#context.drops?.add("traffic_report", 1, cause, { service: quoteUntrusted(service) });
   }
 
   /** Sends the agent its limit shares. Skipped under backpressure, because the next report gets a new response. */

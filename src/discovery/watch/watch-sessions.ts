@@ -2,6 +2,7 @@ import { MeshError } from "../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import type { ReplicaAddress } from "../../shared/grpc/client/destination.ts";
+import type { ReplicaDropCounter } from "../../shared/log/drop-counter.ts";
 import type { StreamTurnover } from "../../shared/streams/stream-turnover.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { reportIntervalSeconds } from "../../telemetry/core/report-batcher.ts";
@@ -54,6 +55,7 @@ export interface WatchSessionsOptions {
   readonly turnover: StreamTurnover;
   /** Receives agents' traffic reports. Default: reports are dropped. */
   readonly traffic?: (traffic: ServiceTraffic) => void;
+  readonly drops?: ReplicaDropCounter;
   readonly limits?: SharedLimitSource;
   /** Returns this replica's version vector. Default: empty, as for a standalone replica. */
   readonly positions?: (() => readonly OriginPosition[]) | undefined;
@@ -104,6 +106,7 @@ export class WatchSessions implements Follower {
       ackTimes: this.ackTimes,
       questions: this.questions,
       traffic: options.traffic,
+      drops: options.drops,
       limits: options.limits,
       closed: (watcher, isGoodbye) => this.#closed(watcher, isGoodbye),
     };

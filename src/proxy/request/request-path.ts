@@ -11,7 +11,7 @@ import type { NamedService } from "../../routing/core/upstream.ts";
 import type { Protocol } from "../../shared/core/instance.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
-import { DropCounter } from "../../shared/log/drop-counter.ts";
+import { DropCounter, PROXY_DROPS } from "../../shared/log/drop-counter.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { DirectResponse, Exchange, ExchangeHandler, RejectedRequest } from "../exchange.ts";
@@ -118,7 +118,7 @@ export class OutboundRequestHandler
   constructor(options: OutboundHandlerOptions) {
     this.clock = options.clock;
     this.random = options.random;
-    this.drops = new DropCounter(options.log, options.clock);
+    this.drops = new DropCounter(options.log, options.clock, PROXY_DROPS);
     this.invalidResponses = new InvalidResponseLog(options.log);
     this.accessLog = options.accessLog;
     this.ejections = options.ejections;

@@ -1,13 +1,21 @@
 /** Agents choose the names, so the length of a name needs a limit too. */
 const MAX_NAME_LENGTH = 512;
 
+/** Called for each row that a table rejects or evicts. */
+export type OnRowDropped = (cause: string) => void;
+
+/** Returns the `OnRowDropped` for the tables of one service. */
+export type RowDropsOf = (service: string) => OnRowDropped;
+
 export class BoundedTable<Row> {
   readonly #maxRows: number;
   readonly #evictsOldest: boolean;
+  readonly #onDropped: OnRowDropped | undefined;
   readonly #entries = new Map<string, { readonly row: Row; usedAtMs: number }>();
 
   /** @param whenFull whether a new name is rejected, or replaces the least recently used row */
-  constructor(maxRows: number, whenFull: "reject" | "evict" = "reject") {
+  constructor(maxRows: number, whenFull: "reject" | "evict" = "reject", onDropped?: OnRowDropped) {
+    this.#onDropped = onDropped;
     this.#maxRows = maxRows;
     this.#evictsOldest = whenFull === "evict";
   }
@@ -46,8 +54,12 @@ export class BoundedTable<Row> {
   }
 
   #makeRoom(name: string): boolean {
-    if (name.length > MAX_NAME_LENGTH) return false;
+    if (name.length > MAX_NAME_LENGTH) {
+      this.#onDropped?.(`a name is longer than ${MAX_NAME_LENGTH} characters`);
+      return false;
+    }
     if (this.#entries.size < this.#maxRows) return true;
+    this.#onDropped?.(`a table has reached its limit of ${this.#maxRows} rows`);
     const [oldest = ""] = this.#entries.keys();
     return this.#evictsOldest && this.#entries.delete(oldest);
   }

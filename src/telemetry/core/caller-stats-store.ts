@@ -1,5 +1,5 @@
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
-import { BoundedTable } from "./bounded-table.ts";
+import { BoundedTable, type OnRowDropped, type RowDropsOf } from "./bounded-table.ts";
 import { type CallerTraffic, type InboundTraffic, MAX_TRACKED_CALLERS } from "./traffic-report.ts";
 
 /** How long an idle caller is remembered: long enough to include a weekly job. */
@@ -27,12 +27,17 @@ interface Entry {
 /** The callers of each service, as the inbound ports of its instances see them. */
 export class CallerStatsStore {
   readonly #services = new Map<ServiceKey, Entry>();
+  readonly #dropsOf: RowDropsOf | undefined;
+
+  constructor(dropsOf?: RowDropsOf) {
+    this.#dropsOf = dropsOf;
+  }
 
   record(traffic: InboundTraffic, nowMs: number): void {
     const { namespace, service, callers, openPorts } = traffic;
     if (callers.length + openPorts.length === 0) return;
     const key = serviceKey(namespace, service);
-    const entry = this.#services.get(key) ?? newEntry();
+    const entry = this.#services.get(key) ?? newEntry(this.#dropsOf?.(key));
     this.#services.set(key, entry);
     for (const port of openPorts) {
       const row = entry.openPorts.use(port, () => ({ seenAtMs: nowMs }), nowMs);
@@ -87,10 +92,10 @@ function recordCaller(entry: Entry, caller: CallerTraffic, nowMs: number): void 
   if (allowed > 0 || refused === 0) row.allowedAtMs = nowMs;
 }
 
-function newEntry(): Entry {
+function newEntry(onDropped?: OnRowDropped): Entry {
   return {
-    identified: new BoundedTable(MAX_TRACKED_CALLERS, "evict"),
-    anonymous: new BoundedTable(MAX_TRACKED_CALLERS, "evict"),
-    openPorts: new BoundedTable(MAX_TRACKED_CALLERS, "evict"),
+    identified: new BoundedTable(MAX_TRACKED_CALLERS, "evict", onDropped),
+    anonymous: new BoundedTable(MAX_TRACKED_CALLERS, "evict", onDropped),
+    openPorts: new BoundedTable(MAX_TRACKED_CALLERS, "evict", onDropped),
   };
 }

@@ -1,4 +1,4 @@
-import { BoundedTable } from "./bounded-table.ts";
+import { BoundedTable, type OnRowDropped } from "./bounded-table.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 import { STATS_WINDOW } from "./stats-windows.ts";
 import type { RouteTraffic } from "./traffic-report.ts";
@@ -39,7 +39,11 @@ interface Entry {
 }
 
 export class RouteStatsStore {
-  readonly #entries = new BoundedTable<Entry>(MAX_ROUTE_ROWS);
+  readonly #entries: BoundedTable<Entry>;
+
+  constructor(onDropped?: OnRowDropped) {
+    this.#entries = new BoundedTable(MAX_ROUTE_ROWS, "reject", onDropped);
+  }
 
   /** @param isOwn whether this replica's agents reported the traffic */
   record(routes: readonly RouteTraffic[], isOwn: boolean, nowMs: number): void {

@@ -1,5 +1,5 @@
 import { AttemptCounter } from "./attempt-counter.ts";
-import { BoundedTable } from "./bounded-table.ts";
+import { BoundedTable, type OnRowDropped } from "./bounded-table.ts";
 import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
 import { OperationNameLimiter } from "./operation-names.ts";
 import { type CurrentTrafficFigures, RecentTrafficStats } from "./recent-traffic.ts";
@@ -40,7 +40,7 @@ interface Caller {
 /** The traffic to one service as its callers see it. It takes about 10 kB, plus 2 kB for each instance, caller and operation. */
 export class ServiceTrafficStats {
   readonly totals = new TrafficTotals();
-  readonly routes = new RouteStatsStore();
+  readonly routes: RouteStatsStore;
   /** The requests of the last two minutes by second. */
   readonly fine = new TrafficSeries(1_000, 120);
   /** The requests of the last hour in steps of ten seconds. */
@@ -48,8 +48,8 @@ export class ServiceTrafficStats {
   heardAtMs: number;
   readonly #sinceMs: number;
   readonly #all: RecentTrafficStats;
-  readonly #endpoints = new BoundedTable<RecentTrafficStats>(MAX_TRACKED_ENDPOINTS);
-  readonly #callers = new BoundedTable<Caller>(MAX_TRACKED_CALLERS);
+  readonly #endpoints: BoundedTable<RecentTrafficStats>;
+  readonly #callers: BoundedTable<Caller>;
   readonly #names = new OperationNameLimiter();
   readonly #operations = new Map<string, RecentTrafficStats>();
   #namesFreedAtMs: number;
@@ -57,7 +57,10 @@ export class ServiceTrafficStats {
   readonly #newPart = (): RecentTrafficStats => new RecentTrafficStats(this.#sinceMs);
   readonly #newCaller = (): Caller => ({ recent: this.#newPart(), isEncrypted: false });
 
-  constructor(nowMs: number) {
+  constructor(nowMs: number, onDropped?: OnRowDropped) {
+    this.routes = new RouteStatsStore(onDropped);
+    this.#endpoints = new BoundedTable(MAX_TRACKED_ENDPOINTS, "reject", onDropped);
+    this.#callers = new BoundedTable(MAX_TRACKED_CALLERS, "reject", onDropped);
     this.heardAtMs = nowMs;
     this.#namesFreedAtMs = nowMs;
     this.#sinceMs = nowMs - REPORT_MS;

@@ -1,4 +1,5 @@
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
+import type { RowDropsOf } from "./bounded-table.ts";
 import { CallerStatsStore } from "./caller-stats-store.ts";
 import { splitReportBySecond } from "./report-parts.ts";
 import { type MetricsExportScope, ServiceTrafficStats } from "./service-traffic-stats.ts";
@@ -13,13 +14,19 @@ const MAX_RETENTION_MS = 600_000;
 
 export class TrafficStore {
   /** The callers that inbound listeners have seen. Callers are kept much longer than the traffic statistics. */
-  readonly callers = new CallerStatsStore();
+  readonly callers: CallerStatsStore;
   readonly unknown = new UnknownServiceTracker();
   /** Each observer receives the traffic that callers saw, in reports of one second. */
   readonly observers = new Set<(traffic: OutboundTraffic, nowMs: number) => void>();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
   /** The parts of multi-second reports that are still to be recorded, by upcoming second. */
   readonly #upcoming: (readonly [ServiceTraffic, MetricsExportScope])[][] = [];
+  readonly #dropsOf: RowDropsOf | undefined;
+
+  constructor(dropsOf?: RowDropsOf) {
+    this.#dropsOf = dropsOf;
+    this.callers = new CallerStatsStore(dropsOf);
+  }
 
   /** @param nowMs must not decrease between calls */
   record(traffic: ServiceTraffic, exported: MetricsExportScope, nowMs: number): void {
@@ -35,7 +42,7 @@ export class TrafficStore {
       return;
     }
     const key = serviceKey(traffic.namespace, traffic.service);
-    const stats = this.#services.get(key) ?? new ServiceTrafficStats(nowMs);
+    const stats = this.#services.get(key) ?? new ServiceTrafficStats(nowMs, this.#dropsOf?.(key));
     this.#services.set(key, stats);
     stats.record(traffic, exported, nowMs);
     for (const observe of this.observers) observe(traffic, nowMs);

@@ -1,5 +1,5 @@
 import { AttemptCounter } from "./attempt-counter.ts";
-import { BoundedTable } from "./bounded-table.ts";
+import { BoundedTable, type OnRowDropped, type RowDropsOf } from "./bounded-table.ts";
 import { addCallerCounts, type CallerSum, newCallerSum } from "./caller-stats-store.ts";
 import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
 import { RequestRows } from "./request-rows.ts";
@@ -22,6 +22,11 @@ import {
 /** Sums the reports of many agents, so that later processing does not grow with the number of agents. */
 export class TrafficTally {
   #services = new Map<string, ServiceSum>();
+  readonly #dropsOf: RowDropsOf | undefined;
+
+  constructor(dropsOf?: RowDropsOf) {
+    this.#dropsOf = dropsOf;
+  }
 
   add(traffic: ServiceTraffic): void {
     const side = traffic.isServed
@@ -30,7 +35,7 @@ export class TrafficTally {
     const key = `${traffic.seconds} ${side} ${traffic.namespace}/${traffic.service}`;
     let sum = this.#services.get(key);
     if (sum === undefined) {
-      sum = new ServiceSum(traffic);
+      sum = new ServiceSum(traffic, this.#dropsOf?.(`${traffic.namespace}/${traffic.service}`));
       this.#services.set(key, sum);
     }
     sum.add(traffic);
@@ -48,13 +53,17 @@ export class TrafficTally {
 class ServiceSum {
   readonly #first: ServiceTraffic;
   readonly #requests = new RequestRows();
-  readonly #endpoints = new BoundedTable<EndpointSum>(MAX_TRACKED_ENDPOINTS);
+  readonly #endpoints: BoundedTable<EndpointSum>;
   readonly #outbound = { retries: 0, unavailable: 0, isEncrypted: true, hadInstances: false };
-  readonly #routes = new BoundedTable<RouteSum>(MAX_ROUTE_ROWS);
-  readonly #callers = new BoundedTable<CallerSum>(MAX_TRACKED_CALLERS);
-  readonly #openPorts = new BoundedTable<string>(MAX_TRACKED_CALLERS);
+  readonly #routes: BoundedTable<RouteSum>;
+  readonly #callers: BoundedTable<CallerSum>;
+  readonly #openPorts: BoundedTable<string>;
 
-  constructor(first: ServiceTraffic) {
+  constructor(first: ServiceTraffic, onDropped: OnRowDropped | undefined) {
+    this.#endpoints = new BoundedTable(MAX_TRACKED_ENDPOINTS, "reject", onDropped);
+    this.#routes = new BoundedTable(MAX_ROUTE_ROWS, "reject", onDropped);
+    this.#callers = new BoundedTable(MAX_TRACKED_CALLERS, "reject", onDropped);
+    this.#openPorts = new BoundedTable(MAX_TRACKED_CALLERS, "reject", onDropped);
     this.#first = first;
   }
 

@@ -5,7 +5,7 @@ import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { aServer } from "../../../test/support/mesh/mesh.ts";
 import { closedPort } from "../../../test/support/proxy/proxy.ts";
 import { aCollector } from "../../../test/support/telemetry/collector.ts";
-import { DropCounter } from "../../shared/log/drop-counter.ts";
+import { DropCounter, PROXY_DROPS } from "../../shared/log/drop-counter.ts";
 import { openOtlpSpanWriter } from "./otlp-span-writer.ts";
 import type { FinishedSpan } from "./span-writer.ts";
 
@@ -25,7 +25,7 @@ const SPAN: FinishedSpan = {
 function warningsLog() {
   const warnings: object[] = [];
   const log = { ...quietLog, warn: (fields: object) => void warnings.push(fields) };
-  return { warnings, log, drops: new DropCounter(log, new FakeClock()) };
+  return { warnings, log, drops: new DropCounter(log, new FakeClock(), PROXY_DROPS) };
 }
 
 test("exported spans have their timestamps and the service name from the OTEL variables", async () => {

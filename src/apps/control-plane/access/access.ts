@@ -4,6 +4,7 @@ import type { Discovery } from "../../../discovery/discovery.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type { WatchService } from "../../../discovery/watch-service.ts";
 import type { DrainWaiter } from "../../../drains/drain-waits.ts";
+import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { ResourceService } from "../resources/resource-service.ts";
@@ -38,6 +39,7 @@ export interface AccessOptions {
   readonly admin: AdminViews;
   readonly traffic: MeshTraffic;
   readonly statusReports: StatusReports;
+  readonly drops: ReplicaDropCounter;
   readonly weights: ServiceWeights;
 }
 
@@ -45,7 +47,7 @@ export function createGuardedServices(guard: Guard, options: AccessOptions): Gua
   return {
     guard,
     registry: new RegistryAccess(guard, options.replica, options.discovery, options.weights),
-    watches: new WatchAccess(guard, options.watches, options.statusReports),
+    watches: new WatchAccess(guard, options.watches, options.statusReports, options.drops),
     resources: guardResources(guard, options.resources, options.drains),
     admin: new AdminAccess(guard, options.admin),
     traffic: new TrafficAccess(guard, options.replica, options.traffic, options.discovery),

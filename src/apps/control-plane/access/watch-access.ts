@@ -20,6 +20,7 @@ import { quoteUntrusted } from "../../../shared/core/text.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { ReplicaAddress } from "../../../shared/grpc/client/destination.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
+import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { AgentTapResponse } from "../../../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { WatchAccessDecisions } from "../rights/decisions.ts";
@@ -37,8 +38,15 @@ export class WatchAccess implements WatchService {
   readonly #guard: Guard;
   readonly #watches: WatchSessions;
   readonly #statusReports: StatusReports;
+  readonly #drops: ReplicaDropCounter;
 
-  constructor(guard: Guard, watches: WatchSessions, statusReports: StatusReports) {
+  constructor(
+    guard: Guard,
+    watches: WatchSessions,
+    statusReports: StatusReports,
+    drops: ReplicaDropCounter,
+  ) {
+    this.#drops = drops;
     this.replicaId = watches.replicaId;
     this.epoch = watches.epoch;
     this.heartbeatIntervalMs = watches.heartbeatIntervalMs;
@@ -74,7 +82,12 @@ export class WatchAccess implements WatchService {
     const served = hello.served?.filter(mayServe) ?? [];
     const open = () => this.#watches.open({ ...hello, ...bound, served, peer: caller.peer }, sink);
     const inbox = this.#statusReports.open(hello.agentId, bound ? bound.runId : runId);
-    return new GuardedWatch(this.#guard, caller, sink, inbox, open);
+    const onForbidden = (service: string): void =>
+      this.#drops.add("forbidden_report", 1, "their agent lacks the rights for the service", {
+        agent: hello.agentId,
+        service: quoteUntrusted(service),
+      });
+    return new GuardedWatch(this.#guard, caller, sink, { inbox, onForbidden }, open);
   }
 }
 
@@ -83,6 +96,7 @@ class GuardedWatch implements WatchSession {
   readonly #caller: Principal;
   readonly #sink: WatchSink;
   readonly #inbox: StatusInbox;
+  readonly #onForbidden: (service: string) => void;
   readonly #session: WatchSession;
   readonly #release: () => void;
   readonly #decisions: WatchAccessDecisions;
@@ -91,13 +105,14 @@ class GuardedWatch implements WatchSession {
     guard: Guard,
     caller: Principal,
     sink: WatchSink,
-    inbox: StatusInbox,
+    reports: { readonly inbox: StatusInbox; readonly onForbidden: (service: string) => void },
     open: () => WatchSession,
   ) {
     this.#guard = guard;
     this.#caller = caller;
     this.#sink = sink;
-    this.#inbox = inbox;
+    this.#inbox = reports.inbox;
+    this.#onForbidden = reports.onForbidden;
     this.#decisions = new WatchAccessDecisions(guard, caller, (error) => sink.end(error));
     [this.#session, this.#release] = guard.hold(this.#decisions, open);
   }
@@ -151,6 +166,7 @@ class GuardedWatch implements WatchSession {
     const allowed = traffic.filter(({ namespace, service, isServed }) => {
       const key = serviceKey(namespace, service);
       const refusal = this.#guard.refusal(this.#caller, isServed ? "register" : "watch", key);
+      if (refusal !== undefined) this.#onForbidden(key);
       if (refusal !== undefined && this.#guard.rights.rules === undefined) throw refusal;
       return refusal === undefined;
     });
@@ -176,11 +192,12 @@ class GuardedWatch implements WatchSession {
     const { instances, closedPorts, saveError, setupWarnings } = sanitizeStatus(report);
     const may = (verb: "register" | "watch", service: string): boolean => {
       const names = service.split("/", 3);
-      return (
+      const isAllowed =
         names.length === 2 &&
         names.every(isName) &&
-        this.#guard.may(this.#caller, verb, service as ServiceKey)
-      );
+        this.#guard.may(this.#caller, verb, service as ServiceKey);
+      if (!isAllowed) this.#onForbidden(service);
+      return isAllowed;
     };
     this.#inbox.report({
       sequence: report.sequence,

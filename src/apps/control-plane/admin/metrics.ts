@@ -2,6 +2,7 @@ import type { ServerResources, ServerStatus } from "../../../api/registry-servic
 import { ACK_BUCKET_BOUNDS_MS } from "../../../discovery/watch/ack-times.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import { type MetricSample, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
+import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import { lostLines } from "../../../shared/log/lost-lines.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
@@ -24,12 +25,13 @@ export interface ServerMetricsSource {
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;
   readonly rights: Rights;
+  readonly drops: ReplicaDropCounter;
   readonly statusReports: StatusReports;
   readonly traffic: Pick<MeshTraffic, "store" | "clock">;
 }
 
 export function renderServerMetrics(
-  { replica, admin, watches, xds, traffic, rights, statusReports }: ServerMetricsSource,
+  { replica, admin, watches, xds, traffic, rights, statusReports, drops }: ServerMetricsSource,
   status: ServerStatus,
 ): string {
   const text = new MetricsBuilder();
@@ -39,6 +41,11 @@ export function renderServerMetrics(
   ]);
   writeInstanceMetrics(text, replica.registry.services);
   writeStatusMetrics(text, statusReports);
+  text.counter(
+    "weir_reports_dropped_total",
+    "Data from agents that this replica dropped. The kind label is traffic_report, traffic_row (beyond a limit of the statistics), status_report or forbidden_report. The log gives the cause once a minute.",
+    Object.entries(drops.totals).map(([kind, value]) => ({ labels: { kind }, value })),
+  );
   addRightsMetrics(text, rights);
   text.gauge("weir_registry_services", "Known services.", one(status.serviceCount));
   text.gauge("weir_watch_streams", "Open Watch streams.", one(status.watchCount));

@@ -164,6 +164,7 @@ test("an agent cannot report traffic on behalf of another service", () => {
   ]);
   clock.advance(1_000);
   expect(sums).toEqual(["default/web"]);
+  expect(plane.drops.totals.forbidden_report).toBe(1);
   expect(agent.end).toBeUndefined();
 });
 

@@ -4,6 +4,7 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
 import { FakeBusNetwork } from "../../../../test/support/replication/fake-bus-network.ts";
 import { EMPTY_STATUS } from "../../../shared/core/status-report.ts";
+import { DropCounter, REPLICA_DROPS } from "../../../shared/log/drop-counter.ts";
 import { ClusterSubjects } from "../../../shared/nats/core/subjects.ts";
 import { StatusReports } from "./status-reports.ts";
 
@@ -18,7 +19,7 @@ function aCluster() {
     const reports = new StatusReports({
       replicaId,
       clock,
-      log: { ...quietLog, warn },
+      drops: new DropCounter({ ...quietLog, warn }, clock, REPLICA_DROPS),
       peers,
       isReadByAll: () => true,
     });

@@ -5,7 +5,7 @@ import {
   type LocalStatus,
   type StatusReport,
 } from "../../../shared/core/status-report.ts";
-import type { Log } from "../../../shared/log/log.ts";
+import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import { BroadcastTopic, type TopicPeers } from "../topic.ts";
@@ -21,8 +21,6 @@ const MISSED_REPEATS = 6;
 
 /** The limit on the memory for all reports, in characters of JSON. A typical report has about 400. */
 const MAX_TOTAL_SIZE = 32 * 2 ** 20;
-
-const DROP_WARNING_INTERVAL_MS = 60_000;
 
 const text = z.string();
 const sharedSchema = z.object({
@@ -72,7 +70,7 @@ interface Entry {
 export interface StatusReportsOptions {
   readonly replicaId: string;
   readonly clock: Clock;
-  readonly log: Log;
+  readonly drops: ReplicaDropCounter;
   readonly peers?: TopicPeers | undefined;
   /** Whether all known replicas read status reports. */
   readonly isReadByAll: () => boolean;
@@ -85,8 +83,6 @@ export class StatusReports {
   readonly #topic: BroadcastTopic<AgentReport>;
   readonly #entries = new Map<string, Entry>();
   #size = 0;
-  #droppedCount = 0;
-  #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: StatusReportsOptions) {
     this.isReadByAll = options.isReadByAll;
@@ -132,7 +128,8 @@ export class StatusReports {
     this.#delete(key);
     const size = JSON.stringify(message).length;
     if (this.#size + size > MAX_TOTAL_SIZE) {
-      this.#countDropped();
+      const cause = `the reports of all agents exceed ${MAX_TOTAL_SIZE / 2 ** 20} MiB`;
+      this.#options.drops.add("status_report", 1, cause, { agent: message.agentId });
       return;
     }
     this.#size += size;
@@ -161,17 +158,6 @@ export class StatusReports {
   #delete(key: string): void {
     this.#size -= this.#entries.get(key)?.size ?? 0;
     this.#entries.delete(key);
-  }
-
-  #countDropped(): void {
-    const { clock, log } = this.#options;
-    this.#droppedCount += 1;
-    if (clock.nowMs() - this.#warnedAtMs < DROP_WARNING_INTERVAL_MS) return;
-    this.#warnedAtMs = clock.nowMs();
-    log.warn(
-      { dropped: this.#droppedCount },
-      `the agents' status reports exceed ${MAX_TOTAL_SIZE / 2 ** 20} MiB, so further reports are dropped`,
-    );
   }
 }
 

@@ -3,6 +3,7 @@ import { aRegisterInput, TestAgent } from "../../../../test/support/control-plan
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
+import { renderServerMetrics } from "../admin/metrics.ts";
 import { AlarmFactsCollector } from "../alarms/alarm-facts.ts";
 import type { ControlPlane } from "../start.ts";
 
@@ -66,4 +67,18 @@ test("calls to unknown services are reported in the alarms of every replica", as
   two.replica.register(aRegisterInput());
   await pair.pass(1_000);
   expect(unknown()[0]?.name).toBe("guess-0");
+});
+
+test("a replica counts the reports that it rejects, and the rows beyond its limits", async () => {
+  const pair = new ReplicaPair();
+  const plane = pair.start("one");
+  const unusable = [REPORT, aTrafficReport({ isServed: true })];
+  new TestAgent(plane, "web", false).watch().session.reportTraffic(unusable);
+  for (let i = 0; i < 1_003; i++)
+    plane.traffic.reported(aTrafficReport({ source: `default/web-${i}` }));
+  plane.traffic.reported(aTrafficReport({ isServed: true, endpoints: [{ id: "a".repeat(600) }] }));
+  await pair.pass(1_000);
+  const metrics = renderServerMetrics(plane, plane.admin.status());
+  expect(metrics).toContain('weir_reports_dropped_total{kind="traffic_report"} 2\n');
+  expect(metrics).toContain('weir_reports_dropped_total{kind="traffic_row"} 4\n');
 });

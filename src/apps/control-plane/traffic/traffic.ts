@@ -1,8 +1,10 @@
 import type { Registry } from "../../../registry/core/registry.ts";
 import { sweepIntervalMs } from "../../../registry/core/retention.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
+import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { repeatEvery } from "../../../shared/timing/repeat.ts";
+import type { RowDropsOf } from "../../../telemetry/core/bounded-table.ts";
 import { hasNoInstanceFailure } from "../../../telemetry/core/request-rows.ts";
 import type { ServiceTrafficStats } from "../../../telemetry/core/service-traffic-stats.ts";
 import {
@@ -27,13 +29,13 @@ export interface TrafficPeers extends TopicPeers {
 
 /** The mesh's traffic of the last hour, as reported by agents and instances. Replicas share their totals. */
 export class MeshTraffic {
-  readonly store = new TrafficStore();
+  readonly store: TrafficStore;
   readonly clock: Clock;
   readonly startedAtMs: number;
   readonly #replicaId: string;
   readonly #registry: Services;
   readonly #peers: TrafficPeers | undefined;
-  readonly #own = new TrafficTally();
+  readonly #own: TrafficTally;
   readonly #unreported = new UnreportedTrafficFinder();
   readonly #listeners: ((sum: ServiceTraffic) => void)[] = [];
 
@@ -43,7 +45,12 @@ export class MeshTraffic {
     replicaId: string,
     registry: Services,
     peers: TrafficPeers | undefined,
+    drops: ReplicaDropCounter,
   ) {
+    const dropsOf: RowDropsOf = (service) => (cause) =>
+      drops.add("traffic_row", 1, cause, { service });
+    this.store = new TrafficStore(dropsOf);
+    this.#own = new TrafficTally(dropsOf);
     this.#registry = registry;
     this.clock = clock;
     this.startedAtMs = clock.nowMs();
