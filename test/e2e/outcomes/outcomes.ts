@@ -66,7 +66,8 @@ export function runOutcomesScenario(
     stage.onClose(async () => {
       for (const client of clients) client.close();
     });
-    const target = { static_configs: [{ targets: [mesh.admin] }] };
+    // The run has about 20,000 series, and scraping them every second would overload a small machine.
+    const target = { scrape_interval: "3s", static_configs: [{ targets: [mesh.admin] }] };
     const scrape = { job_name: "weir", authorization: { credentials: mesh.token }, ...target };
     const prometheus = await startAlertPrometheus(stage, [scrape]);
     const steady = clients.filter(({ cell }) => cell.shape === "steady");

@@ -101,15 +101,17 @@ test("a fault that returns every minute becomes one uninterrupted incident", () 
   expect(service.send(60, BUSY, 0)).toMatch(/^X+\.+$/);
 });
 
-test("an incident is adopted only by a process that has seen too few requests to judge the service", () => {
-  const [first, restarted, informed] = [new Service(), new Service(), new Service()];
+test("a process adopts an incident that it missed, but not one that it saw end", () => {
+  const [first, partitioned] = [new Service(), new Service()];
   first.send(9, SPARSE, 1);
   first.send(2, SPARSE, 0);
-  informed.send(5, SPARSE, 0);
-  const incident = first.incident ?? expect.unreachable();
-  expect(informed.evidence.adopt(incident, informed.nowMs)).toBe(false);
-  expect(restarted.evidence.adopt(incident, 0)).toBe(true);
-  expect(restarted.incident).toEqual(incident);
-  expect(restarted.send(3, SPARSE, 0)).toBe("XX.");
-  expect(restarted.evidence.adopt(incident, restarted.nowMs)).toBe(false);
+  partitioned.send(11, SPARSE, 0);
+  const adopt = () => {
+    first.nowMs = partitioned.nowMs;
+    return partitioned.evidence.adopt(first.incident ?? expect.unreachable(), first.nowMs);
+  };
+  expect(adopt()).toBe(true);
+  expect(partitioned.incident).toEqual(first.incident);
+  expect(partitioned.send(3, SPARSE, 0)).toBe("XX.");
+  expect(adopt()).toBe(false);
 });

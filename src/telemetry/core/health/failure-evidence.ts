@@ -20,6 +20,9 @@ const CONCLUSIVE_TOLERATED_FAILURES = 10;
 /** Incidents within this time of each other count as one recurring fault. The time covers an hourly job. */
 const RECURRENCE_MS = 90 * 60_000;
 
+/** Two replicas may record the same failure this far apart, because of report delays and clock differences. */
+const SAME_FAILURE_MS = 10_000;
+
 /** Failures are forgotten after this time, which covers a daily job. */
 export const EVIDENCE_LIFETIME_MS = 25 * 3_600_000;
 
@@ -58,7 +61,6 @@ export class FailureEvidence {
   readonly #recent = new SlidingWindow({ ...ALARM_WINDOW, newSlice: noCounts });
   #period: FailingPeriod | undefined;
   #endedIncident: FailingPeriod | undefined;
-  #observedCount = 0;
 
   /** Whether recent failures are an incident, or could still become one. */
   get hasFailures(): boolean {
@@ -69,7 +71,6 @@ export class FailureEvidence {
   add(counts: FailureCounts, tolerated: number, nowMs: number): void {
     if (counts.total === 0) return;
     this.#endIfRecovered(tolerated, nowMs);
-    this.#observedCount += counts.total;
     addCounts(this.#recent.current(nowMs), counts);
     if (excessOf(counts, tolerated) > 0) this.#period ??= this.#newPeriod(tolerated, nowMs);
     if (this.#endedIncident !== undefined) addCounts(this.#endedIncident.after, counts);
@@ -101,15 +102,15 @@ export class FailureEvidence {
   }
 
   /**
-   * Continues an incident that began before this process started, unless this process has seen enough requests to judge.
+   * Continues an incident that this process missed during a restart or a partition, unless it saw that incident end.
    * @returns whether the incident was adopted
    */
   adopt(incident: Incident, nowMs: number): boolean {
     const { failures, total, durationMs, sinceLastFailureMs, missingSuccesses } = incident;
-    const hasJudged = this.#period?.isIncident || this.#endedIncident !== undefined;
-    const minSuccesses = Math.max(missingSuccesses, successesToRecover(incident));
-    if (hasJudged || this.#observedCount >= minSuccesses) return false;
     const lastFailureAtMs = nowMs - sinceLastFailureMs;
+    const endedAtMs = this.#endedIncident?.lastFailureAtMs ?? Number.NEGATIVE_INFINITY;
+    if (this.#period?.isIncident || lastFailureAtMs <= endedAtMs + SAME_FAILURE_MS) return false;
+    const minSuccesses = Math.max(missingSuccesses, successesToRecover(incident));
     this.#period = {
       failures,
       total,
