@@ -7,6 +7,7 @@ import {
   type CompatListenerName,
 } from "../../../shared/core/compat-listeners.ts";
 import type { EventCounter } from "../../../shared/core/tally.ts";
+import type { DnsResponseCode } from "../../../shared/dns/core/dns-message.ts";
 import { CONSUL_FILE } from "../../../shared/files/formats.ts";
 import { startGrpcServer } from "../../../shared/grpc/server/server.ts";
 import { errorToHttpAnswer } from "../../../shared/http/http-caller.ts";
@@ -22,7 +23,6 @@ import type { ServerConfig } from "../config.ts";
 import type { StateFiles } from "../state-files.ts";
 import { closeConnectionsWhileCutOff } from "./closing-while-cut-off.ts";
 import { type ConsulListenerOptions, openConsulListener } from "./consul/consul-listener.ts";
-import type { DnsResponseCode } from "./dns/core/dns-answer.ts";
 import { startDnsServer } from "./dns/io/dns-server.ts";
 import { eurekaApi } from "./eureka/eureka-api.ts";
 import { startRegistryHttp } from "./http/registry-listener.ts";

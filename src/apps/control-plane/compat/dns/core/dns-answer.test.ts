@@ -2,7 +2,8 @@ import { isIP } from "node:net";
 import { describe, expect, test } from "vitest";
 import { seededRandom } from "../../../../../../test/support/determinism/seeded-random.ts";
 import type { Endpoint, EndpointState } from "../../../../../shared/core/endpoint.ts";
-import { answerDnsQuestion, type DnsRecord } from "./dns-answer.ts";
+import type { DnsRecord } from "../../../../../shared/dns/core/dns-message.ts";
+import { answerDnsQuestion } from "./dns-answer.ts";
 import { toDnsEndpoints } from "./dns-endpoint.ts";
 
 interface Given {

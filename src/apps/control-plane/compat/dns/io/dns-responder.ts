@@ -9,12 +9,16 @@ import { DEFAULT_WEIGHT } from "../../../../../shared/core/instance.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../../../shared/core/names.ts";
 import type { EventCounter } from "../../../../../shared/core/tally.ts";
+import type { DnsAnswer, DnsResponseCode } from "../../../../../shared/dns/core/dns-message.ts";
+import { type DnsQuery, parseDnsQuery } from "../../../../../shared/dns/dns-query.ts";
+import {
+  type DnsResponseLimit,
+  encodeDnsResponse,
+} from "../../../../../shared/dns/dns-response.ts";
 import type { ReplicaAddress } from "../../../../../shared/grpc/client/destination.ts";
 import { isMissingService } from "../../../missing-service.ts";
-import { answerDnsQuestion, type DnsAnswer, type DnsResponseCode } from "../core/dns-answer.ts";
+import { answerDnsQuestion } from "../core/dns-answer.ts";
 import { type DnsEndpoint, toDnsEndpoints } from "../core/dns-endpoint.ts";
-import { type DnsQuery, parseDnsQuery } from "./dns-query.ts";
-import { type DnsResponseLimit, encodeDnsResponse } from "./dns-response.ts";
 
 /** The maximum UDP message size for a client without EDNS. Source: RFC 1035, 4.2.1. */
 const PLAIN_UDP_BYTES = 512;

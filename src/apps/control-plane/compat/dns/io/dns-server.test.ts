@@ -10,7 +10,7 @@ import {
 import { FakeClock } from "../../../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../../../test/support/determinism/seeded-random.ts";
 import { EventCounter } from "../../../../../shared/core/tally.ts";
-import type { DnsResponseCode } from "../core/dns-answer.ts";
+import type { DnsResponseCode } from "../../../../../shared/dns/core/dns-message.ts";
 import { startDnsServer } from "./dns-server.ts";
 
 /** More instances than fit into any UDP response. */

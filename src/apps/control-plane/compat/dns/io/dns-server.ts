@@ -1,102 +1,14 @@
-import { createSocket, type Socket as UdpSocket } from "node:dgram";
-import { once } from "node:events";
-import type { Socket } from "node:net";
-import { pipeline } from "node:stream/promises";
-import { setImmediate } from "node:timers/promises";
-import { type HostPort, splitHostPort } from "../../../../../shared/core/host-port.ts";
 import type { EventCounter } from "../../../../../shared/core/tally.ts";
-import { identifyPeer } from "../../../../../shared/listener/credentials.ts";
-import { listen, listenError } from "../../../../../shared/listener/listen.ts";
-import type { DnsResponseCode } from "../core/dns-answer.ts";
-import { HEADER_BYTES } from "./dns-query.ts";
+import type { DnsResponseCode } from "../../../../../shared/dns/core/dns-message.ts";
+import { listenForDns, type RunningDnsServer } from "../../../../../shared/dns/dns-listener.ts";
 import { type DnsRegistry, DnsResponder, type ListReplicas } from "./dns-responder.ts";
 
-/** Few TCP connections are needed, because clients use TCP only briefly, for oversized responses. */
-const PORT = { name: "DNS", flag: "--dns", maxConnections: 256 };
-const IDLE_MS = 10_000;
-
-/** Ample for a query, which has a name of at most 255 bytes and few options. */
-const MAX_QUERY_BYTES = 4_096;
-
-export interface RunningDnsServer {
-  /** `host:port` as bound, for UDP and TCP. */
-  readonly address: string;
-  stop(): Promise<void>;
-}
-
-/**
- * Listens for UDP and TCP on one port. Callers are identified only by their addresses.
- * @throws MeshError LISTEN_FAILED with advice on how to fix the problem
- */
-export async function startDnsServer(
+/** Answers DNS queries from the registry. @throws MeshError LISTEN_FAILED with advice on how to fix the problem */
+export function startDnsServer(
   address: string,
   registry: DnsRegistry,
   answers: EventCounter<DnsResponseCode>,
   replicas?: ListReplicas,
 ): Promise<RunningDnsServer> {
-  const responder = new DnsResponder(registry, answers, replicas);
-  const tcp = await listen(
-    address,
-    PORT,
-    (socket, isFull) => void converse(socket, responder, isFull),
-  );
-  const udp = await openUdp(splitHostPort(tcp.bound), responder).catch(async (error: unknown) => {
-    await tcp.stop();
-    throw listenError(address, PORT, error);
-  });
-  return {
-    address: tcp.bound,
-    stop() {
-      udp.close();
-      return tcp.stop();
-    },
-  };
-}
-
-async function openUdp({ host, port }: HostPort, responder: DnsResponder): Promise<UdpSocket> {
-  const udp = createSocket(host.includes(":") ? "udp6" : "udp4");
-  udp.bind(port, host);
-  await once(udp, "listening");
-  udp.on("error", (error) => process.emitWarning(`DNS by UDP: ${error.message}`));
-  udp.on("message", (message, peer) => {
-    const response = responder.respond(message, `${peer.address}:${peer.port}`, "udp");
-    // Send errors are ignored, because the client retries.
-    if (response !== undefined) udp.send(response, peer.port, peer.address, () => undefined);
-  });
-  return udp;
-}
-
-/** Answers the queries on a TCP connection sequentially, with backpressure. */
-async function converse(socket: Socket, responder: DnsResponder, isFull: boolean): Promise<void> {
-  socket.setTimeout(IDLE_MS, () => socket.destroy());
-  const peer = identifyPeer(socket).address;
-  const answers = async function* (chunks: AsyncIterable<Buffer>) {
-    for await (const message of messagesOf(chunks)) {
-      const response = isFull ? responder.refuse(message) : responder.respond(message, peer, "tcp");
-      if (response === undefined) return;
-      const length = Buffer.alloc(2);
-      length.writeUInt16BE(response.length);
-      yield Buffer.concat([length, response]);
-      if (isFull) return;
-      // Yields to the event loop, so that a client that pipelines queries cannot starve other clients.
-      await setImmediate();
-    }
-  };
-  await pipeline(socket, answers, socket).catch(() => undefined);
-}
-
-/** Splits a stream into length-prefixed messages. An oversized message is cut to its header, which causes FORMERR. */
-async function* messagesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  let rest = Buffer.alloc(0);
-  for await (const chunk of chunks) {
-    rest = Buffer.concat([rest, chunk]);
-    while (rest.length >= 2) {
-      const end = 2 + rest.readUInt16BE(0);
-      if (end > MAX_QUERY_BYTES && rest.length >= 2 + HEADER_BYTES)
-        return yield rest.subarray(2, 2 + HEADER_BYTES);
-      if (rest.length < end) break;
-      yield rest.subarray(2, end);
-      rest = rest.subarray(end);
-    }
-  }
+  return listenForDns(address, "--dns", new DnsResponder(registry, answers, replicas));
 }

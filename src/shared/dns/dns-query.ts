@@ -1,5 +1,5 @@
 import { type DecodedPacket, decode, RECURSION_DESIRED } from "dns-packet";
-import type { DnsResponseCode } from "../core/dns-answer.ts";
+import type { DnsResponseCode } from "./core/dns-message.ts";
 
 export interface DnsQuery {
   readonly id: number;

@@ -7,7 +7,7 @@ import {
   type SoaData,
   TRUNCATED_RESPONSE,
 } from "dns-packet";
-import type { DnsAnswer, DnsRecord, DnsResponseCode } from "../core/dns-answer.ts";
+import type { DnsAnswer, DnsRecord, DnsResponseCode } from "./core/dns-message.ts";
 import { type DnsQuery, HEADER_BYTES } from "./dns-query.ts";
 
 /** Source: RFC 1035, 4.1.1. */
