@@ -26,8 +26,8 @@ COPY --from=build /weir/package.json ./
 COPY --from=build /weir/node_modules node_modules
 COPY --from=build /weir/dist dist
 COPY packaging/container/health.mjs ./
-# nftables is for `weir capture`; a base without apk needs it installed already.
-RUN if command -v apk >/dev/null; then apk add --no-cache nftables; fi
+# `weir capture` runs nft, and `weir agent --docker` also runs ip. A base without apk needs both installed already.
+RUN if command -v apk >/dev/null; then apk add --no-cache nftables iproute2; fi
 RUN ln -s /opt/weir/dist/apps/cli/main.js /usr/local/bin/weir
 # A new volume inherits the owner of this folder.
 COPY --from=build --chown=1000:1000 /state /var/lib/weir

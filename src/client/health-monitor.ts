@@ -28,6 +28,8 @@ export interface ProbePlan {
   readonly target: ProbeTarget;
   /** The time from the start of one probe to the start of the next. */
   readonly intervalMs: number;
+  /** Replaces `intervalMs` while the instance is healthy and its last probe has passed. */
+  readonly healthyIntervalMs?: number;
   readonly timeoutMs: number;
   readonly thresholds: ProbeThresholds;
   /** The prober for this instance. Default: the monitor's prober. */
@@ -160,7 +162,8 @@ export class HealthMonitor {
     const isTolerated = !result.ok && watched.state.isHealthy;
     const isNews = hasReported ? watched.state.isHealthy !== before.isHealthy : !isTolerated;
     watched.hasReported ||= isNews;
-    this.#probeAgain(instanceKey, watched, startedAtMs, plan.intervalMs);
+    const steadyMs = result.ok && watched.state.isHealthy ? plan.healthyIntervalMs : undefined;
+    this.#probeAgain(instanceKey, watched, startedAtMs, steadyMs ?? plan.intervalMs);
     if (watched.hasReported && result.ok === watched.state.isHealthy) {
       watched.detail = result.detail;
       this.#options.onResult?.(result);

@@ -1,6 +1,7 @@
 import { ACCESS_RULES } from "./access-rules.ts";
 import { CERTIFICATE_RULES } from "./certificate-rules.ts";
 import { CLUSTER_RULES } from "./cluster-rules.ts";
+import { DOCKER_RULES } from "./docker-rules.ts";
 import { FLEET_RULES } from "./fleet-rules.ts";
 import { GATEWAY_RULES } from "./gateway-rules.ts";
 import { IDENTITY_RULES } from "./identity-rules.ts";
@@ -29,6 +30,7 @@ const OF_SHARED_FACTS: readonly DiagnosisRule[] = [
   ...ACCESS_RULES,
   ...TCP_RULES,
   ...STATUS_RULES,
+  ...DOCKER_RULES,
   ...FLEET_RULES,
   ...XDS_RULES,
   ...XDS_POLICY_RULES,

@@ -4,7 +4,7 @@ import type { AgentHello } from "../client/watch-source.ts";
 import type { PathRoute } from "../routing/core/match.ts";
 import type { Upstream } from "../routing/core/upstream.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
-import type { ClosedPort, ProtocolMismatch, SetupWarning } from "../shared/core/status-report.ts";
+import type { ClosedPort, DockerProblem, ProtocolMismatch, SetupWarning } from "../shared/core/status-report.ts";
 import type { AgentTapRequest, AgentTapResponse } from "../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 import type { DataPlaneConfig } from "./settings.ts";
@@ -22,6 +22,8 @@ export interface DataPlaneOptions {
   readonly upstreams?: readonly Upstream[];
   /** Whether Kubernetes DNS names also map to services. Default: `false`. */
   readonly isInPod?: boolean;
+  /** See `RouteTable`. Default: `false`. */
+  readonly routesByConnection?: boolean;
   /** Default: requests are not logged. */
   readonly accessLog?: AccessLog;
   /** Returns the addresses of this process's metrics endpoints. Default: none. */
@@ -46,6 +48,7 @@ export interface DataPlaneOptions {
   readonly status?: {
     readonly closedPorts: () => readonly ClosedPort[];
     readonly setupWarnings: () => readonly SetupWarning[];
+    readonly dockerProblems: () => readonly DockerProblem[];
     readonly mismatchOf: (instanceKey: string) => ProtocolMismatch | undefined;
     /** Called when `DataPlane.needsLegacyStatus` has changed. */
     readonly onLegacyChange: () => void;

@@ -150,7 +150,13 @@ export class DataPlane {
       clock,
       random,
       table: this.table,
-      routes: routeTable(config.namespace, routes, routeHosts, options.upstreams),
+      routes: routeTable(
+        config.namespace,
+        routes,
+        routeHosts,
+        options.upstreams,
+        options.routesByConnection,
+      ),
       caller: this.caller,
       log,
       accessLog,
@@ -317,7 +323,7 @@ export class DataPlane {
     const { config, routes, routeHosts, trustForwardedFor, upstreams } = changes;
     this.#options = { ...this.#options, ...changes };
     this.path.reconfigure(
-      routeTable(config.namespace, routes, routeHosts, upstreams),
+      routeTable(config.namespace, routes, routeHosts, upstreams, this.#options.routesByConnection),
       new TrustedProxies(trustForwardedFor),
     );
     this.table.settingsChanged();
@@ -407,6 +413,7 @@ export class DataPlane {
       closedPorts: status?.closedPorts() ?? [],
       saveError: this.#saveError,
       setupWarnings: [this.#namespaceWarning ?? [], status?.setupWarnings() ?? []].flat(),
+      dockerProblems: status?.dockerProblems() ?? [],
     };
   }
 

@@ -6,26 +6,32 @@ import {
   serviceFlagsSchema,
   withPortDerivedDefaults,
 } from "./config/service-flags.ts";
+import { type DockerConfig, dockerConfig, dockerSchema } from "./docker/config.ts";
 import { gatewaySchema } from "./gateway/config.ts";
-import { type MachineConfig, machineConfig, machineSchema } from "./machine/config.ts";
+import { type MachineConfig, machineConfig } from "./machine/config.ts";
 import { type SidecarConfig, sidecarConfig } from "./sidecar/config.ts";
 import type { StandaloneConfig } from "./standalone/config.ts";
 
-export type AgentConfig = StandaloneConfig | SidecarConfig | MachineConfig;
+export type AgentConfig = StandaloneConfig | SidecarConfig | MachineConfig | DockerConfig;
 
 /** The schemas from which the flags of `weir agent` and `weir gateway` are generated. */
 export const SETTINGS_SCHEMAS = {
-  agent: [serviceFlagsSchema, machineSchema],
+  agent: [serviceFlagsSchema, dockerSchema],
   gateway: [gatewaySchema],
 } as const;
 
 /** Reads the settings of `weir agent`, which select its role. @throws MeshError INVALID_ARGUMENT that lists every problem */
 export function agentConfigFrom(input: AgentConfigInput): AgentConfig {
-  const parsed = parseInput(machineSchema, input);
+  const parsed = parseInput(dockerSchema, input);
   const origin = { ...parsed, env: input.env };
   const isDefault = (name: string): boolean => parsed.placeOf([name]) === "default";
-  const { programs, ...all } = withTokenAddresses(parsed.settings, isDefault("controlPlane"));
+  const { docker, programs, ...all } = withTokenAddresses(
+    parsed.settings,
+    isDefault("controlPlane"),
+  );
   const joined = instanceFromServiceFlags(input.flags);
+  if (docker !== undefined)
+    return dockerConfig(docker, all, programs ?? [], origin, joined !== undefined);
   if (programs !== undefined) return machineConfig(all, programs, origin, joined !== undefined);
   const { sidecar, ...settings } = joined ? withPortDerivedDefaults(joined, all, isDefault) : all;
   const config = applicationConfig(settings, origin, joined);

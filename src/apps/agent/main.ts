@@ -18,6 +18,8 @@ export function runAgent(
   return startWithCleanup(options.signal, async (cleanup) => {
     if (config.role === "machine")
       throw new MeshError("INVALID_ARGUMENT", "the setting programs works only with `weir agent`");
+    if (config.role === "docker")
+      throw new MeshError("INVALID_ARGUMENT", "the setting docker works only with `weir agent`");
     const program = config.role === "standalone" ? options.command?.[0] : undefined;
     const name = { address: config.listen, program };
     const runtime = await openRuntime(config, softwareVersion, name, cleanup);

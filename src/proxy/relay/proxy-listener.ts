@@ -144,6 +144,16 @@ export class ProxyListener {
     return this.#opened(listener);
   }
 
+  /** An alternative to `listenFor` that serves a connection to `host`, which a port shared by several proxies has accepted. */
+  adopt(socket: Socket, host: string, refused: (why: string) => void): void {
+    if (socket.destroyed) return;
+    this.#stopSweep ??= startTimeoutSweep(this.#headTimeoutMs, (elapsedMs) =>
+      this.#sweep(elapsedMs),
+    );
+    socket.once("close", () => this.#relays.delete(socket));
+    this.#openTunnel(socket, host, undefined, refused);
+  }
+
   /**
    * Stops accepting connections. Requests on open ones are still served, and their responses ask the client to
    * close the connection, so that no request is lost. Resolves when all connections are closed.
@@ -160,7 +170,7 @@ export class ProxyListener {
       this.#context.maxIdleMs = idleGraceMs;
       setImmediate(() => this.#sweep(0));
     }, idleGraceMs);
-    const closed = this.#listener?.stop(graceMs);
+    const closed = this.#listener?.stop(graceMs) ?? this.#closeAdopted(graceMs);
     this.#allowDialling?.();
     this.#allowDialling = undefined;
     await closed;
@@ -171,6 +181,17 @@ export class ProxyListener {
   /** See `Listener.setAccepting`. */
   async setAccepting(isAccepting: boolean): Promise<void> {
     await this.#listener?.setAccepting(isAccepting);
+  }
+
+  async #closeAdopted(graceMs: number): Promise<void> {
+    const sockets = [...this.#relays.keys()];
+    const cut = setTimeout(() => {
+      for (const socket of sockets) socket.destroy();
+    }, graceMs);
+    await Promise.all(
+      sockets.map((socket) => new Promise((resolve) => socket.once("close", resolve))),
+    );
+    clearTimeout(cut);
   }
 
   #opened(listener: Listener): string {

@@ -53,6 +53,8 @@ export interface RouteTable {
   readonly names: ReadonlySet<string>;
   /** The declared upstreams, keyed by `host:port` in lower case. */
   readonly upstreams: ReadonlyMap<string, CalledService>;
+  /** Whether the mesh name and port of a connection select the destination, regardless of the Host header. */
+  readonly routesByConnection: boolean;
   /** Recently matched hosts and their services: a cache. */
   readonly hosts: Map<string, CalledService>;
 }
@@ -75,6 +77,7 @@ export function routeTable(
   routes: readonly PathRoute[],
   names: readonly string[] = [],
   declared: readonly Upstream[] = [],
+  routesByConnection = false,
 ): RouteTable {
   const paths = new MatchIndex(routes.map((route) => prefixMatch(route, route.pathPrefix)));
   const known = new Set(names.map((name) => name.toLowerCase()));
@@ -83,7 +86,7 @@ export function routeTable(
       authoritiesOf(one).map((key) => [key, { ...one, destination: destinationOf(one) }] as const),
     ),
   );
-  return { namespace, paths, names: known, upstreams, hosts: new Map() };
+  return { namespace, paths, names: known, upstreams, routesByConnection, hosts: new Map() };
 }
 
 /**
@@ -114,6 +117,7 @@ export function matchViaConnection(
   host: string,
   path: string,
 ): ServiceMatch | undefined {
+  if (table.routesByConnection) return matchHost(table, via, path);
   const name = hostName(via);
   if (name.endsWith(SUFFIX)) return matchRoute(table, host, path) ?? matchHost(table, via, path);
   const isLocalPort = name.startsWith("127.") || name.startsWith("[");
@@ -167,6 +171,8 @@ function nameService(table: RouteTable, host: string): CalledService | undefined
 
 function serviceOf(table: RouteTable, host: string): CalledService | undefined {
   const name = hostName(host);
+  const called = table.routesByConnection ? meshServiceOf(name, table.namespace) : undefined;
+  if (called !== undefined) return { ...called, destination: { calledPort: portOf(host) } };
   return (
     table.upstreams.get(`${name}:${portOf(host) ?? 80}`) ?? meshServiceOf(name, table.namespace)
   );

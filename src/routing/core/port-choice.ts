@@ -78,3 +78,8 @@ function portNumbered({ ports, metadata }: PortsOf, number: number): Port | unde
     ? ports.find(({ port }) => port === number)
     : ports[own.split(",").indexOf(String(number))];
 }
+
+/** Returns the port numbers on which the application itself listens. */
+export function applicationPorts({ ports, metadata }: PortsOf): number[] {
+  return metadata.get(APP_PORTS_LABEL)?.split(",").map(Number) ?? ports.map(({ port }) => port);
+}

@@ -40,11 +40,18 @@ export interface SetupWarning {
   readonly detail: string;
 }
 
+export interface DockerProblem {
+  readonly container: string;
+  readonly description: string;
+  readonly isBlocking: boolean;
+}
+
 export interface LocalStatus {
   readonly instances: readonly InstanceReport[];
   readonly closedPorts: readonly ClosedPort[];
   readonly saveError: string;
   readonly setupWarnings: readonly SetupWarning[];
+  readonly dockerProblems: readonly DockerProblem[];
 }
 
 export interface StatusReport extends LocalStatus {
@@ -57,6 +64,7 @@ export interface ReportedStatus {
   readonly closedPorts: readonly (ClosedPort & { readonly agentId: string })[];
   readonly saveErrors: readonly { readonly agentId: string; readonly error: string }[];
   readonly setupWarnings: readonly (SetupWarning & { readonly agentId: string })[];
+  readonly dockerProblems: readonly (DockerProblem & { readonly agentId: string })[];
   readonly unknownNames: readonly {
     readonly service: string;
     readonly count: number;
@@ -69,6 +77,7 @@ export const EMPTY_STATUS: LocalStatus = {
   closedPorts: [],
   saveError: "",
   setupWarnings: [],
+  dockerProblems: [],
 };
 
 export function hasInstanceProblem({ healthCheck, protocolMismatch }: InstanceReport): boolean {
@@ -83,12 +92,20 @@ export function problemsFirst(instances: readonly InstanceReport[]): InstanceRep
   ];
 }
 
+/** Orders the problems so that a limit on their number drops the warnings first. */
+export function blockingFirst<Problem extends DockerProblem>(
+  problems: readonly Problem[],
+): Problem[] {
+  return [...problems].sort((a, b) => Number(b.isBlocking) - Number(a.isBlocking));
+}
+
 /** Limits the size of a status, and makes its texts safe to show in terminals and notifications. */
 export function sanitizeStatus({
   instances,
   closedPorts,
   saveError,
   setupWarnings,
+  dockerProblems,
 }: LocalStatus): LocalStatus {
   return {
     instances: problemsFirst(instances).slice(0, MAX_ENTRIES).map(sanitizeInstance),
@@ -107,6 +124,13 @@ export function sanitizeStatus({
         check: sanitizeText(check),
         service,
         detail: sanitizeText(detail),
+      })),
+    dockerProblems: blockingFirst(dockerProblems)
+      .slice(0, MAX_ENTRIES)
+      .map(({ container, description, isBlocking }) => ({
+        container: sanitizeText(container),
+        description: sanitizeText(description),
+        isBlocking,
       })),
   };
 }

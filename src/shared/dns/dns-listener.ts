@@ -68,13 +68,11 @@ async function openUdp({ host, port }: HostPort, responder: DnsHandler): Promise
   udp.bind(port, host);
   await once(udp, "listening");
   udp.on("error", (error) => process.emitWarning(`DNS by UDP: ${error.message}`));
-  udp.on("message", async (message, peer) => {
-    const response = await responder.respond(message, `${peer.address}:${peer.port}`, "udp");
-    try {
-      if (response !== undefined) udp.send(response, peer.port, peer.address, () => undefined);
-    } catch {
-      // The socket may have closed in the meantime. Send errors are ignored, because the client retries.
-    }
+  udp.on("message", (message, peer) => {
+    // Send errors are ignored, because the client retries. The socket may also have closed before a late response.
+    Promise.resolve(responder.respond(message, `${peer.address}:${peer.port}`, "udp"))
+      .then((response) => response && udp.send(response, peer.port, peer.address, () => undefined))
+      .catch(() => undefined);
   });
   return udp;
 }

@@ -44,6 +44,8 @@ export interface HttpRequest {
   readonly usesProxy?: boolean;
   /** The host to connect to instead of the URL's host, because a URL cannot contain an IPv6 zone. */
   readonly hostname?: string;
+  /** The Unix socket to connect to instead of the URL's host. */
+  readonly socketPath?: string;
   readonly signal?: AbortSignal;
 }
 
@@ -130,6 +132,7 @@ async function startRequest(
     method,
     hostname,
     defaultPort,
+    socketPath: options.socketPath,
     ...forwarded,
     headers: {
       ...forwarded?.headers,

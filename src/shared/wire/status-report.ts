@@ -7,6 +7,7 @@ export function statusReportToWire(report: StatusReport): wire.StatusReport {
     instances: report.instances.map(instanceToWire),
     closedPorts: [...report.closedPorts],
     setupWarnings: [...report.setupWarnings],
+    dockerProblems: [...report.dockerProblems],
   };
 }
 
@@ -16,6 +17,7 @@ export function reportedStatusToWire(status: ReportedStatus): wire.GetReportedSt
     closedPorts: [...status.closedPorts],
     saveErrors: [...status.saveErrors],
     setupWarnings: [...status.setupWarnings],
+    dockerProblems: [...status.dockerProblems],
     unknownNames: [...status.unknownNames],
   };
 }

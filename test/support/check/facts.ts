@@ -46,6 +46,7 @@ export function healthyFacts(): CheckFacts {
       closedPorts: [],
       saveErrors: [],
       setupWarnings: [],
+      dockerProblems: [],
       unknownNames: [],
     },
     services: [aService([anInstanceListing({ id: "a" }), anInstanceListing({ id: "b" })])],

@@ -48,6 +48,51 @@ export const STATUS_FAULT_CASES: readonly CheckFaultCase[] = [
     mends: /--state-dir/,
   },
   {
+    id: "docker-host-failing",
+    change: withReported({
+      dockerProblems: [
+        {
+          agentId: "host-1:docker",
+          container: "",
+          description: "cannot use Docker",
+          isBlocking: true,
+        },
+      ],
+    }),
+    says: /use Docker/,
+    mends: /docker info/,
+  },
+  {
+    id: "container-not-joined",
+    change: withReported({
+      dockerProblems: [
+        {
+          agentId: "host-1:docker",
+          container: "shop-web-1",
+          description: "the label weir.mesh/prot is unknown",
+          isBlocking: true,
+        },
+      ],
+    }),
+    says: /prot is unknown/,
+    mends: /labels/,
+  },
+  {
+    id: "container-misconfigured",
+    change: withReported({
+      dockerProblems: [
+        {
+          agentId: "host-1:docker",
+          container: "shop-web-1",
+          description: "it is privileged",
+          isBlocking: false,
+        },
+      ],
+    }),
+    says: /privileged/,
+    mends: /settings/,
+  },
+  {
     id: "unknown-name-called",
     change: withReported({
       unknownNames: [{ service: "default/odrers", count: 1, source: "default/web" }],

@@ -46,6 +46,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
       closedPorts: [],
       saveErrors: [],
       setupWarnings: [],
+      dockerProblems: [],
       unknownNames: [],
     }),
   };

@@ -1,5 +1,6 @@
 /** The proxy for local applications, which the standalone agent, the sidecar and each entry of `programs` run. */
 
+import type { EndpointPools } from "../../../proxy/relay/endpoint-pools.ts";
 import { ANY_HOST } from "../../../routing/core/match.ts";
 import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
 import { hasPortChanged, withoutPort } from "../../../shared/core/host-port.ts";
@@ -37,6 +38,7 @@ export interface ApplicationOptions extends ProxyOptions {
 /** A proxy for local applications. It has no configuration until `start` is called. */
 export interface ApplicationProxy {
   readonly proxy: MeshProxy;
+  readonly pools: EndpointPools;
   /** The configuration in effect. */
   readonly config: ApplicationConfig;
   /** The bound `host:port` of the `listen` port; `""` if there is none. */
@@ -106,6 +108,7 @@ export async function openApplication(
   const listenAddress = (): string => proxy.listeners.addresses.get(REQUEST_LISTENER_KEY) ?? "";
   return {
     proxy,
+    pools,
     get config() {
       return current;
     },

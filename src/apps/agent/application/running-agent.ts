@@ -90,6 +90,11 @@ export async function startApplication(
  */
 export function rejectRoleChange(running: string, wanted: string): void {
   if (running === wanted) return;
+  if ([running, wanted].includes("docker"))
+    throw new MeshError(
+      "INVALID_ARGUMENT",
+      "adding or removing the setting docker needs a restart",
+    );
   const message = [running, wanted].includes("machine")
     ? "adding or removing the setting programs needs a restart; `programs: []` stops all of them"
     : "adding or removing the setting sidecar needs a restart";

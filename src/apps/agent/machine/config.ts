@@ -25,7 +25,7 @@ import { type AgentSettings, agentSchema, defaultAgentId } from "../config/schem
 import { instanceFromServiceFlags, serviceFlagsSchema } from "../config/service-flags.ts";
 
 /** Each program uses two streams to the control plane, and about ten sockets. */
-const MAX_PROGRAMS = 64;
+export const MAX_PROGRAMS = 64;
 
 const { upstream, tcp, routes, instances, metrics } = agentSchema.shape;
 const SHORTHAND = serviceFlagsSchema.omit({ service: true, instance: true, metadata: true }).shape;
@@ -64,7 +64,7 @@ export interface MachineConfig extends ApplicationConfig {
   readonly programs: readonly ProgramConfig[];
 }
 
-type ProgramEntry = z.infer<typeof programSchema>;
+export type ProgramEntry = z.infer<typeof programSchema>;
 
 export const machineSchema = agentSchema.extend({
   programs: setting(
@@ -102,6 +102,15 @@ export function machineConfig(
   const clashing = clashes(programs, settings.admin);
   if (clashing.length > 0) throw settingsError(clashing, origin.placeOf);
   return { ...applicationConfig({ ...settings, listen: "" }, origin), role: "machine", programs };
+}
+
+/** Returns the configuration of an entry that sets only `service`. */
+export function defaultProgramConfig(
+  service: ServiceKey,
+  machine: AgentSettings,
+  origin: SettingsOrigin,
+): ProgramConfig {
+  return programConfig(programSchema.parse({ service }), 0, machine, origin);
 }
 
 function programConfig(

@@ -1,13 +1,7 @@
-/** The agent of a machine: one proxy for each entry of `programs`, all in this process. See docs/internals/adr/0016-programs-in-one-process.md. */
-import { join } from "node:path";
-import { openJoinedIdentity } from "../../../identity/joined-identity.ts";
 import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
-import type { ServiceKey } from "../../../shared/core/names.ts";
-import type { Log } from "../../../shared/log/log.ts";
 import { type CleanupStack, startWithCleanup } from "../../../shared/process/cleanup-stack.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
 import { commandOnlySettings } from "../application/config.ts";
-import { openApplication } from "../application/open-application.ts";
 import { planApplicationReload } from "../application/reload-plan.ts";
 import { rejectRoleChange } from "../application/running-agent.ts";
 import type { AgentConfig } from "../config.ts";
@@ -15,17 +9,12 @@ import type { ConfigChange } from "../runtime/change.ts";
 import { adminListener } from "../runtime/io/admin-listeners.ts";
 import { applyProcessLimits } from "../runtime/io/process-limits.ts";
 import { ListenerSet } from "../runtime/listener-set.ts";
-import {
-  openRuntime,
-  type ProcessRuntime,
-  type RuntimeStartOptions,
-  withKnownReplicas,
-} from "../runtime/open-runtime.ts";
+import { openRuntime, type RuntimeStartOptions } from "../runtime/open-runtime.ts";
 import { isDefaultSetting } from "../runtime/settings.ts";
-import { type MachineConfig, type ProgramConfig, programDirName } from "./config.ts";
+import type { MachineConfig, ProgramConfig } from "./config.ts";
+import { openProgram } from "./open-program.ts";
 import { machinePages, type ProgramView, programView } from "./pages.ts";
-import { type OpenedProgram, ProgramManager } from "./programs.ts";
-import { requireSvid, ServiceIdentity } from "./service-identity.ts";
+import { ProgramManager } from "./programs.ts";
 
 /** Settings that the process reads only at startup. If one of them changes, a reload leaves all programs unchanged. */
 const FIXED_FOR_ALL: readonly string[] = [
@@ -152,75 +141,5 @@ async function startMachine(
       return { applied: [...applied, ...retried.applied], needRestart, failed: retried.failed };
     },
     stop: cleanup.close,
-  };
-}
-
-/** Opens a `programs` entry with its own identity, or else with the machine's identity. @throws MeshError */
-async function openProgram(
-  given: ProgramConfig,
-  machine: ProcessRuntime,
-  cleanup: CleanupStack,
-): Promise<OpenedProgram> {
-  const { program } = given;
-  const log = logOf(program, machine.log);
-  let own = await openJoinedIdentity(given, log, 0, cleanup.signal);
-  let token = given.join;
-  cleanup.defer(() => own?.stop());
-  const joined = own ?? machine.joined;
-  const member = joined && new ServiceIdentity(joined.identity, program);
-  cleanup.defer(() => member?.stop());
-  const cache = {
-    ...machine.cache,
-    path: join(machine.cache.path, "programs", programDirName(program)),
-  };
-  const options = { traits: {}, member, caller: program };
-  const application = await openApplication(
-    withKnownReplicas(given, joined),
-    { ...machine, log, cache },
-    options,
-    cleanup,
-  );
-
-  /** Joins with a new token to replace the certificates of a running program, for example after a revocation. */
-  const prepareJoin = async (
-    wanted: ProgramConfig,
-    identity: ServiceIdentity,
-    change: ConfigChange,
-  ): Promise<void> => {
-    const [former, next] = [own, await openJoinedIdentity(wanted, log, 0)];
-    if (next === undefined) return;
-    change.onRollback(() => next.stop());
-    requireSvid(next.identity, program);
-    change.onCommit(() => {
-      [own, token] = [next, wanted.join];
-      identity.use(next.identity);
-    });
-    change.onRetire(() => former?.stop());
-  };
-
-  return {
-    application,
-    async reload(wanted, change) {
-      if (member === undefined) return application.reload(wanted, change);
-      const hasNewToken = wanted.join !== undefined && wanted.join !== token;
-      if (hasNewToken) await prepareJoin(wanted, member, change);
-      const reloaded = await application.reload({ ...wanted, join: given.join }, change);
-      return hasNewToken ? { ...reloaded, applied: [...reloaded.applied, "join"] } : reloaded;
-    },
-  };
-}
-
-/** Adds the entry's name to every log line, except in the access log, which already names the caller. */
-function logOf(program: ServiceKey, log: Log): Log {
-  const at =
-    (level: "debug" | "info" | "warn" | "error"): Log["info"] =>
-    (fields, message) =>
-      log[level]({ program, ...fields }, message);
-  return {
-    debug: at("debug"),
-    info: at("info"),
-    warn: at("warn"),
-    error: at("error"),
-    ...(log.request && { request: log.request.bind(log) }),
   };
 }

@@ -5,14 +5,21 @@ import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import { mergeMetrics } from "../admin/merged-metrics.ts";
 import { metricsPage } from "../admin/pages.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
-import type { ProgramState } from "./programs.ts";
+import type { OpenedProgram, ProgramState } from "./programs.ts";
 
 const OF_PROGRAMS = ["/endpoints", "/explain", "/instances", "/resources", "/tap", "/traffic"];
 
+export interface ProgramSummary extends Pick<ProgramState, "config" | "problem"> {
+  readonly running: OpenedProgram | undefined;
+  readonly notApplied?: unknown;
+}
+
 export interface MachinePagesInput {
+  /** Decides the readiness of the whole agent. Default: the agent is ready when all programs are ready. */
+  readonly whyNotReady?: () => readonly string[];
   readonly version: string;
   readonly config: () => unknown;
-  readonly programs: () => readonly ProgramState[];
+  readonly programs: () => readonly ProgramSummary[];
   /** Whether the settings file is fully applied. False after a reload that failed or needs a restart. */
   readonly isFileInForce: () => boolean;
 }
@@ -40,7 +47,7 @@ export function machinePages(input: MachinePagesInput): SyncAdminRoutes {
       });
       if (only !== undefined && asked.length === 0)
         missing.push("there is no such program; write NAMESPACE/SERVICE");
-      return { status: missing.length === 0 ? 200 : 503, body: `${missing.join("\n") || word}\n` };
+      return checkAnswer(word, missing);
     };
   const elsewhere = (): HttpAnswer => {
     const ports = programs()
@@ -48,7 +55,11 @@ export function machinePages(input: MachinePagesInput): SyncAdminRoutes {
       .flatMap(({ service, admin }) => (admin ? `${admin} for ${service}` : []));
     return { status: 400, body: `ask the admin port of one program: ${ports.join(", ")}\n` };
   };
-  const ready = check("ready", (proxy) => proxy.whyNotReady());
+  const programsReady = check("ready", (proxy) => proxy.whyNotReady());
+  const ready: SyncAdminRoutes[string] = (request) =>
+    input.whyNotReady === undefined || request.query.has("program")
+      ? programsReady(request)
+      : checkAnswer("ready", input.whyNotReady());
   return {
     ...Object.fromEntries(OF_PROGRAMS.map((path) => [path, elsewhere])),
     "/healthz": () => ({ status: 200, body: "ok\n" }),
@@ -62,7 +73,11 @@ export function machinePages(input: MachinePagesInput): SyncAdminRoutes {
   };
 }
 
-export function programView({ config, running, problem, notApplied }: ProgramState): ProgramView {
+function checkAnswer(word: string, missing: readonly string[]): HttpAnswer {
+  return { status: missing.length === 0 ? 200 : 503, body: `${missing.join("\n") || word}\n` };
+}
+
+export function programView({ config, running, problem, notApplied }: ProgramSummary): ProgramView {
   return {
     service: config.program,
     listen: running?.application.listenAddress ?? config.listen,
@@ -73,7 +88,7 @@ export function programView({ config, running, problem, notApplied }: ProgramSta
   };
 }
 
-function metricsOf(programs: readonly ProgramState[], isFileInForce: boolean): MetricFamily[] {
+function metricsOf(programs: readonly ProgramSummary[], isFileInForce: boolean): MetricFamily[] {
   const own = new MetricsBuilder();
   own.gauge(
     "weir_agent_programs_reload_applied",

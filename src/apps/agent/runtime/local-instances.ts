@@ -45,6 +45,9 @@ const HANDOVER = { maxMs: 5_000, checkMs: 50 };
 /** Time for callers to learn that an instance has moved, after its new registration was accepted. */
 const MOVED_AFTER_MS = 1_000;
 
+/** Time to send an exited application's last responses. It is short, because another application may get its address. */
+const EXITED_GRACE_MS = 250;
+
 export interface InstanceDependencies extends DrainDependencies, SetupCheckDependencies {
   readonly log: Log;
   /** Resolves an inbound address that the settings leave automatic. */
@@ -59,6 +62,7 @@ interface ServedInstance {
   readonly ports: InboundPorts;
   readonly listeners: ListenerSet;
   readonly review: InstanceSetupChecker;
+  hasExited?: boolean;
 }
 
 export class LocalInstances {
@@ -164,6 +168,29 @@ export class LocalInstances {
     };
   }
 
+  /**
+   * Drains and deregisters one instance, without delaying configuration changes. Later changes must not list the
+   * instance until the returned promise has resolved.
+   * @param exited aborts when the application has exited, which ends the drain
+   */
+  async withdraw(key: string, drainMs: number, exited: AbortSignal): Promise<void> {
+    const served = this.#current.get(key);
+    if (served === undefined) return;
+    this.#current.delete(key);
+    served.review.stop();
+    const drain = exited.aborted ? undefined : this.#drain(served.configured, drainMs);
+    await Promise.race([
+      drain,
+      new Promise((resolve) => exited.addEventListener("abort", resolve)),
+    ]);
+    for (const one of this.#withKey(key)) {
+      one.hasExited = exited.aborted;
+      void this.#close(one);
+    }
+    // An interrupted drain ends with the deregistration. It is awaited, so that it cannot affect a restarted instance.
+    await Promise.all([this.#plane.remove(key), drain]);
+  }
+
   /** Resolves when the instances that reloads have removed are drained and deregistered. */
   async drained(): Promise<void> {
     await Promise.all(this.#removals);
@@ -214,7 +241,9 @@ export class LocalInstances {
     const placed = await this.#deps.placeInstance(configured);
     const options = { ...this.#pathOptions, connectTimeoutMs: this.#config().timeouts.connect };
     const ports = new InboundPorts(placed, options, this.#plane.security);
-    const listeners = new ListenerSet(() => this.#config().closeTimeout);
+    const listeners: ListenerSet = new ListenerSet(() =>
+      served.hasExited ? EXITED_GRACE_MS : this.#config().closeTimeout,
+    );
     const specs = ports.listeners.map((spec, index) => ({
       key: String(index),
       address: spec.listen,

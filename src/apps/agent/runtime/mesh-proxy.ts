@@ -6,7 +6,7 @@ import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { hasPortChanged, portOf } from "../../../shared/core/host-port.ts";
 import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import type { ClosedPort } from "../../../shared/core/status-report.ts";
+import type { ClosedPort, DockerProblem } from "../../../shared/core/status-report.ts";
 import type { SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
@@ -42,6 +42,7 @@ export interface ProxyStatusSource {
   whyNotReady?(): readonly string[];
   closedUpstreams?(): ReadonlyMap<ServiceKey, boolean>;
   closedPorts?(): readonly ClosedPort[];
+  dockerProblems?(): readonly DockerProblem[];
   certificates?(): readonly { readonly name: string; readonly expiresAtMs: number }[];
 }
 
@@ -97,6 +98,8 @@ export class MeshProxy {
         status: {
           closedPorts: () => this.#statusSources.flatMap((source) => source.closedPorts?.() ?? []),
           setupWarnings: () => this.instances.setupWarnings(),
+          dockerProblems: () =>
+            this.#statusSources.flatMap((source) => source.dockerProblems?.() ?? []),
           mismatchOf: (key) => this.instances.mismatchOf(key),
           onLegacyChange: () => this.instances.relabelMismatches(),
         },

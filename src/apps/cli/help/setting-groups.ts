@@ -84,6 +84,7 @@ const GROUPS = {
       "sourceAddress",
       "instances",
       "programs",
+      "docker",
     ],
     Application: [
       "drainDeadline",

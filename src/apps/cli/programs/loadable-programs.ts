@@ -148,7 +148,8 @@ function loadableAgent(
 ): ConfiguredProgram {
   const config = read();
   const hasCommand = command.length > 0;
-  if (config.role === "machine") return loadableMachine(config, read, hasCommand, context);
+  if (config.role === "machine" || config.role === "docker")
+    return loadableMachine(config, read, hasCommand, context);
   const startAgent = async (signal: AbortSignal) => {
     const { runAgent } = await import("../../agent/main.ts");
     const agent = await runAgent(config, context.version, {
@@ -174,16 +175,26 @@ function loadableAgent(
 }
 
 function loadableMachine(
-  config: Extract<AgentConfig, { role: "machine" }>,
+  config: Extract<AgentConfig, { role: "machine" | "docker" }>,
   read: () => AgentConfig,
   hasCommand: boolean,
   { env, version }: CliContext,
 ): ConfiguredProgram {
   if (hasCommand)
-    throw new MeshError("INVALID_ARGUMENT", "an agent with programs starts no command");
+    throw new MeshError(
+      "INVALID_ARGUMENT",
+      `an agent with ${config.role === "docker" ? "--docker" : "programs"} starts no command`,
+    );
   return toConfiguredProgram(config.sources, env, async (signal) => {
-    const { runMachine } = await import("../../agent/machine/main.ts");
-    const machine = await runMachine(config, version, { movesDefaultPorts: true, signal });
+    const options = { movesDefaultPorts: true, signal };
+    const machine =
+      config.role === "docker"
+        ? await (await import("../../agent/docker/main.ts")).runDockerAgent(
+            config,
+            version,
+            options,
+          )
+        : await (await import("../../agent/machine/main.ts")).runMachine(config, version, options);
     return {
       lines: machineBanner(machine),
       whyNotReady: () => machine.whyNotReady(),

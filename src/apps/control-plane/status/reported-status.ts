@@ -1,6 +1,7 @@
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import {
+  blockingFirst,
   hasInstanceProblem,
   problemsFirst,
   type ReportedStatus,
@@ -41,12 +42,16 @@ export function collectReportedStatus(
   const setupWarnings = agents.flatMap(({ agentId, report }) =>
     report.setupWarnings.filter(isWanted).map((warning) => ({ agentId, ...warning })),
   );
+  const dockerProblems = agents.flatMap(({ agentId, report }) =>
+    name === "" ? report.dockerProblems.map((problem) => ({ agentId, ...problem })) : [],
+  );
   const listed = name === "" ? instances.filter(hasInstanceProblem) : problemsFirst(instances);
   return {
     instances: listed.slice(0, MAX_LISTED),
     closedPorts: everyServiceFirst(closedPorts.sort(byAgentId)).slice(0, MAX_LISTED),
     saveErrors: saveErrors.sort(byAgentId).slice(0, MAX_LISTED),
     setupWarnings: setupWarnings.sort(byAgentId).slice(0, MAX_LISTED),
+    dockerProblems: blockingFirst(dockerProblems.sort(byAgentId)).slice(0, MAX_LISTED),
     unknownNames: traffic.store.unknown
       .calls(traffic.clock.nowMs())
       .map(({ name: service, recentCount: count, source }) => ({ service, count, source }))

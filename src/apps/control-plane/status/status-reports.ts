@@ -42,6 +42,9 @@ const sharedSchema = z.object({
     ),
     saveError: text,
     setupWarnings: z.array(z.object({ check: text, service: text, detail: text })).default([]),
+    dockerProblems: z
+      .array(z.object({ container: text, description: text, isBlocking: z.boolean() }))
+      .default([]),
   }),
 });
 
@@ -165,9 +168,10 @@ function keyOf({ agentId, runId }: Omit<AgentReport, "report">): string {
   return `${agentId} ${runId}`;
 }
 
-function hasProblem({ instances, closedPorts, saveError, setupWarnings }: LocalStatus): boolean {
+function hasProblem({ instances, closedPorts, saveError, setupWarnings, dockerProblems }: LocalStatus): boolean {
   return (
     saveError !== "" ||
+    dockerProblems.length > 0 ||
     setupWarnings.length > 0 ||
     closedPorts.length > 0 ||
     instances.some(hasInstanceProblem)

@@ -38,6 +38,18 @@ export interface StatusReport {
   saveError: string;
   /** The agent's settings that probably do not work as intended. */
   setupWarnings: SetupWarning[];
+  /** The problems that an agent with `--docker` has found on its host. */
+  dockerProblems: DockerProblem[];
+}
+
+/** A problem of a Docker container or of its host. */
+export interface DockerProblem {
+  /** The name of the container. The field is empty if the problem affects the whole host. */
+  container: string;
+  /** The cause and its fix. */
+  description: string;
+  /** True if the problem keeps containers from joining the mesh, and false for a warning. */
+  isBlocking: boolean;
 }
 
 /** What an agent observes about one of its instances. */
@@ -109,6 +121,20 @@ export interface GetReportedStatusResponse {
   unknownNames: UnknownNameCalls[];
   /** The agents' settings that probably do not work as intended. */
   setupWarnings: AgentSetupWarning[];
+  /** The problems on Docker hosts. The list is empty in a response about one service. */
+  dockerProblems: AgentDockerProblem[];
+}
+
+/** A problem on a Docker host, and the agent that reported it. */
+export interface AgentDockerProblem {
+  /** The ID of the agent. */
+  agentId: string;
+  /** The name of the container. The field is empty if the problem affects the whole host. */
+  container: string;
+  /** The cause and its fix. */
+  description: string;
+  /** True if the problem keeps containers from joining the mesh, and false for a warning. */
+  isBlocking: boolean;
 }
 
 /** A closed port and the agent that reported it. */
@@ -166,7 +192,7 @@ export interface AgentSetupWarning {
 }
 
 function createBaseStatusReport(): StatusReport {
-  return { sequence: 0, instances: [], closedPorts: [], saveError: "", setupWarnings: [] };
+  return { sequence: 0, instances: [], closedPorts: [], saveError: "", setupWarnings: [], dockerProblems: [] };
 }
 
 export const StatusReport: MessageFns<StatusReport> = {
@@ -185,6 +211,9 @@ export const StatusReport: MessageFns<StatusReport> = {
     }
     for (const v of message.setupWarnings) {
       SetupWarning.encode(v!, writer.uint32(82).fork()).join();
+    }
+    for (const v of message.dockerProblems) {
+      DockerProblem.encode(v!, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -240,6 +269,82 @@ export const StatusReport: MessageFns<StatusReport> = {
             }
 
             message.setupWarnings.push(SetupWarning.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.dockerProblems.push(DockerProblem.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDockerProblem(): DockerProblem {
+  return { container: "", description: "", isBlocking: false };
+}
+
+export const DockerProblem: MessageFns<DockerProblem> = {
+  encode(message: DockerProblem, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.container !== "") {
+      writer.uint32(10).string(message.container);
+    }
+    if (message.description !== "") {
+      writer.uint32(18).string(message.description);
+    }
+    if (message.isBlocking !== false) {
+      writer.uint32(24).bool(message.isBlocking);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DockerProblem {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDockerProblem();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.container = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.description = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isBlocking = reader.bool();
             continue;
           }
         }
@@ -607,7 +712,7 @@ export const GetReportedStatusRequest: MessageFns<GetReportedStatusRequest> = {
 };
 
 function createBaseGetReportedStatusResponse(): GetReportedStatusResponse {
-  return { instances: [], closedPorts: [], saveErrors: [], unknownNames: [], setupWarnings: [] };
+  return { instances: [], closedPorts: [], saveErrors: [], unknownNames: [], setupWarnings: [], dockerProblems: [] };
 }
 
 export const GetReportedStatusResponse: MessageFns<GetReportedStatusResponse> = {
@@ -626,6 +731,9 @@ export const GetReportedStatusResponse: MessageFns<GetReportedStatusResponse> = 
     }
     for (const v of message.setupWarnings) {
       AgentSetupWarning.encode(v!, writer.uint32(82).fork()).join();
+    }
+    for (const v of message.dockerProblems) {
+      AgentDockerProblem.encode(v!, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -681,6 +789,93 @@ export const GetReportedStatusResponse: MessageFns<GetReportedStatusResponse> = 
             }
 
             message.setupWarnings.push(AgentSetupWarning.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.dockerProblems.push(AgentDockerProblem.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAgentDockerProblem(): AgentDockerProblem {
+  return { agentId: "", container: "", description: "", isBlocking: false };
+}
+
+export const AgentDockerProblem: MessageFns<AgentDockerProblem> = {
+  encode(message: AgentDockerProblem, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.agentId !== "") {
+      writer.uint32(10).string(message.agentId);
+    }
+    if (message.container !== "") {
+      writer.uint32(18).string(message.container);
+    }
+    if (message.description !== "") {
+      writer.uint32(26).string(message.description);
+    }
+    if (message.isBlocking !== false) {
+      writer.uint32(32).bool(message.isBlocking);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AgentDockerProblem {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAgentDockerProblem();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.agentId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.container = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.description = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.isBlocking = reader.bool();
             continue;
           }
         }

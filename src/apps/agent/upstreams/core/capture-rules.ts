@@ -47,11 +47,11 @@ export function captureRules({
     `table inet ${table}`,
     `delete table inet ${table}`,
     `table inet ${table} {`,
-    ...chain("upstreams", "nat hook output priority -100", [
+    ...nftChain("upstreams", "nat hook output priority -100", [
       ...redirects,
       redirect(proofAddress, RULES_CHECK_PORT, proofAddress),
     ]),
-    ...chain("own_ports", "filter hook input priority 0", closing),
+    ...nftChain("own_ports", "filter hook input priority 0", closing),
     "}\n",
   ];
   return { table, script: script.join("\n"), proofAddress };
@@ -65,6 +65,6 @@ function redirect(address: string, port: number, to: string): string {
   return `ip daddr ${address} tcp dport ${port} dnat ip to ${to}:${CAPTURE_PORT}`;
 }
 
-function chain(name: string, type: string, rules: readonly string[]): string[] {
+export function nftChain(name: string, type: string, rules: readonly string[]): string[] {
   return [`  chain ${name} {`, ...[`type ${type};`, ...rules].map((line) => `    ${line}`), "  }"];
 }

@@ -15,9 +15,6 @@ import {
   RULES_CHECK_PORT,
 } from "../core/capture-rules.ts";
 
-/** An absolute path, because /usr/sbin is not in the PATH of ordinary users. */
-const NFT = "/usr/sbin/nft";
-
 const PROOF_TIMEOUT_MS = 5_000;
 
 /** The interval at which the agent verifies its nftables rules. A check costs one loopback connection. */
@@ -148,8 +145,13 @@ export async function applyCaptureRules(rules: CaptureRules): Promise<(() => voi
   return handle ? () => void nft(["delete", "table", "inet", "handle", handle]) : undefined;
 }
 
+/** Prefers an absolute path, because /usr/sbin is not in the PATH of ordinary users. */
+export function systemProgram(name: string): string {
+  return existsSync(`/usr/sbin/${name}`) ? `/usr/sbin/${name}` : name;
+}
+
 function nft(args: readonly string[], input = ""): { output: string; problem: string | undefined } {
-  const program = existsSync(NFT) ? NFT : "nft";
+  const program = systemProgram("nft");
   const { status, stdout, stderr, error } = spawnSync(program, args, { input, encoding: "utf8" });
   const problem = stderr ? `nft says ${stderr.trim().split("\n")[0]}` : error?.message;
   return status === 0 ? { output: stdout, problem: undefined } : { output: "", problem };

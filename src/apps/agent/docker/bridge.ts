@@ -1,0 +1,133 @@
+import { getServers } from "node:dns";
+import type { Socket } from "node:net";
+import { resetSocket } from "../../../proxy/connections/reset-socket.ts";
+import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
+import { listenForDns } from "../../../shared/dns/dns-listener.ts";
+import { errorCodeAndMessage } from "../../../shared/network/error-text.ts";
+import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
+import type { ApplicationProxy } from "../application/open-application.ts";
+import { ServicePortManager } from "../application/service-ports.ts";
+import type { CacheDirectory } from "../runtime/io/state-directory.ts";
+import { ContainerDns } from "./container-dns.ts";
+import type { Containers } from "./containers.ts";
+import { DNS_PORT } from "./core/bridge-rules.ts";
+import { openAddressFile } from "./io/address-file.ts";
+import { HostNetwork, type NetworkTool, runNetworkTool } from "./io/host-network.ts";
+import type { ContainerDependencies } from "./managed-container.ts";
+import { ServiceAddresses } from "./service-addresses.ts";
+
+/** The interval at which the network, the route and the rules are verified. A check starts two processes. */
+const CHECK_MS = 10_000;
+
+export interface BridgeOptions {
+  /** Default: runs the host's `ip` and `nft`. */
+  readonly networkTool?: NetworkTool;
+  /** The DNS servers for names outside the mesh. Default: the host's servers. */
+  readonly nameServers?: readonly string[];
+}
+
+interface BridgeDependencies extends ContainerDependencies {
+  readonly containers: Containers;
+  readonly host: ApplicationProxy;
+  readonly cache: CacheDirectory;
+  /** Resolves when the agent has read the existing containers. Calls and queries wait for it. */
+  readonly containersRead: Promise<void>;
+}
+
+/**
+ * Opens the path of the containers' calls: DNS, the service addresses and the network rules.
+ * @returns a function that returns the current problem of that path
+ * @throws MeshError
+ */
+export async function openBridge(
+  deps: BridgeDependencies,
+  options: BridgeOptions,
+  cleanup: CleanupStack,
+): Promise<() => string | undefined> {
+  const { clock, log, engine, containers, host, cache, containersRead } = deps;
+  const { networkTool = runNetworkTool, nameServers = getServers() } = options;
+  const subnet = deps.config().docker;
+  const dns = new ContainerDns({
+    subnet,
+    nameServers,
+    serviceAt: (address) => containersRead.then(() => containers.serviceAt(address)),
+    addressOf: (service) => addresses.resolve(service),
+  });
+  // The DNS port opens first, so that a second agent on the host fails before it changes the first agent's rules.
+  await cleanup.open(
+    () => listenForDns(`${subnet.gateway}:${DNS_PORT}`, "--docker", dns).catch(explainBindFailure),
+    (open) => open.stop(),
+  );
+  const network = new HostNetwork(subnet, networkTool);
+  cleanup.defer(() => network.remove());
+  await network.ensure();
+  const addresses: ServiceAddresses = new ServiceAddresses({
+    subnet,
+    clock,
+    log,
+    network,
+    plane: host.proxy.plane,
+    // Closed ports are not reported as faults, because an address outlives the containers that called it.
+    servicePorts: new ServicePortManager(
+      host.proxy.plane,
+      clock,
+      log,
+      host.config.keepTcpPortsOpen,
+    ),
+    file: openAddressFile(cache, subnet.cidr, log),
+    localPortsOf: (service) => containers.portsOf(service),
+    accept: (socket, called, refused) => void serveCall(deps, socket, called, refused),
+  });
+  cleanup.defer(() => addresses.stop());
+  await addresses.review();
+
+  let problem: string | undefined;
+  let [isChecking, isClosed] = [false, false];
+  const check = async (): Promise<void> => {
+    if (isChecking) return;
+    isChecking = true;
+    let found = await engine.ensureNetwork(subnet).then(() => undefined, errorMessage);
+    if (isClosed) return;
+    found = await network.ensure().then(() => found, errorMessage);
+    await addresses.review();
+    if (found !== undefined && found !== problem) log.error({}, found);
+    [problem, isChecking] = [found, false];
+  };
+  cleanup.defer(repeatEvery(clock, CHECK_MS, () => void check()));
+  cleanup.defer(() => {
+    isClosed = true;
+  });
+  return () => problem ?? addresses.problem;
+}
+
+/** Hands a connection to the proxy of the calling container's service, which gives the call its identity. */
+async function serveCall(
+  { containers, proxies, containersRead }: BridgeDependencies,
+  socket: Socket,
+  called: string,
+  refused: (why: string) => void,
+): Promise<void> {
+  const source = socket.remoteAddress ?? "";
+  await containersRead;
+  const service = await containers.serviceAt(source);
+  const proxy =
+    service === undefined
+      ? `no container with valid Weir labels has the address ${source}`
+      : await proxies.open(service).catch(errorMessage);
+  if (typeof proxy !== "string") return proxy.serve(socket, called, refused);
+  refused(proxy);
+  resetSocket(socket);
+}
+
+function explainBindFailure(error: Error): never {
+  const advice: Readonly<Record<string, string>> = {
+    EADDRINUSE: `port ${DNS_PORT} is in use; run only one agent with --docker on a host`,
+    EADDRNOTAVAIL:
+      "the agent is not in Docker's network namespace; give its container network_mode: host",
+  };
+  const why = advice[errorCodeAndMessage(error.cause).code];
+  throw why === undefined
+    ? error
+    : new MeshError("LISTEN_FAILED", `cannot serve DNS to containers: ${why}`, { cause: error });
+}

@@ -1,0 +1,98 @@
+import type { Port } from "../../../shared/core/instance.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { DockerProblem } from "../../../shared/core/status-report.ts";
+import type { Container, SentSignal } from "./core/container.ts";
+import { isContainerAddress } from "./core/subnet.ts";
+import { type ContainerDependencies, ManagedContainer } from "./managed-container.ts";
+
+/** How long a call from an unknown address waits, because a container can call before Docker reports its start. */
+const UNKNOWN_ADDRESS_MS = 2_000;
+
+/** Limits the sockets that unknown addresses can hold open. */
+const MAX_WAITING = 1_000;
+
+/** The containers that are on the bridge or have Weir labels. */
+export class Containers {
+  readonly #deps: ContainerDependencies;
+  readonly #byId = new Map<string, ManagedContainer>();
+  readonly #byAddress = new Map<string, ManagedContainer>();
+  /** The calls that wait for their container, each with its source address. */
+  readonly #waiting = new Map<() => void, string>();
+  #isLeaving = false;
+
+  constructor(deps: ContainerDependencies) {
+    this.#deps = deps;
+  }
+
+  /** @param container `undefined` if the container was removed */
+  update(id: string, container: Container | undefined, signals: readonly SentSignal[]): void {
+    const known = this.#byId.get(id);
+    if (known && this.#byAddress.get(known.container.address) === known)
+      this.#byAddress.delete(known.container.address);
+    if (
+      container === undefined ||
+      (!container.isOnBridge && Object.keys(container.labels).length === 0)
+    ) {
+      this.#byId.delete(id);
+      void known?.leave({ ...known.container, state: "exited", address: "" });
+      return;
+    }
+    if (known === undefined && this.#isLeaving) return;
+    const managed = known ?? new ManagedContainer(container, this.#deps);
+    this.#byId.set(id, managed);
+    void managed.update(container, signals);
+    if (container.address !== "") this.#byAddress.set(container.address, managed);
+    for (const [resume, address] of this.#waiting) if (address === container.address) resume();
+  }
+
+  /** Identifies a caller. @returns `undefined` if no container with valid labels has the address */
+  async serviceAt(address: string): Promise<ServiceKey | undefined> {
+    const { clock, config } = this.#deps;
+    if (
+      !this.#byAddress.has(address) &&
+      this.#waiting.size < MAX_WAITING &&
+      isContainerAddress(config().docker, address)
+    ) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const cancel = clock.after(UNKNOWN_ADDRESS_MS, resolve);
+      this.#waiting.set(resolve, address);
+      await promise;
+      cancel();
+      this.#waiting.delete(resolve);
+    }
+    return this.#byAddress.get(address)?.membership?.service;
+  }
+
+  /** Returns the ports of each container of a service, including containers that are not running. */
+  portsOf(service: ServiceKey): (readonly Port[])[] {
+    const found: (readonly Port[])[] = [];
+    for (const { membership } of this.#byId.values())
+      if (membership?.service === service && membership.local)
+        found.push(membership.local.instance.ports);
+    return found;
+  }
+
+  /** Returns the services that need a proxy. */
+  activeServices(): Set<ServiceKey> {
+    return new Set(
+      [...this.#byId.values()].flatMap(({ container, membership }) =>
+        container.state === "exited" ? [] : (membership?.service ?? []),
+      ),
+    );
+  }
+
+  problems(): DockerProblem[] {
+    return [...this.#byId.values()].flatMap(({ problems }) => problems);
+  }
+
+  /** Applies the agent's current settings to all containers. */
+  review(): void {
+    for (const managed of this.#byId.values()) void managed.update();
+  }
+
+  /** Drains and deregisters all containers, which can still make calls. */
+  async leave(): Promise<void> {
+    this.#isLeaving = true;
+    await Promise.all(Array.from(this.#byId.values(), (managed) => managed.leave()));
+  }
+}

@@ -1,0 +1,47 @@
+import { nftChain } from "../../upstreams/core/capture-rules.ts";
+import { BRIDGE_NAME, type BridgeSubnet } from "./subnet.ts";
+
+export const RULES_TABLE = "weir_docker";
+
+/** The agent's DNS port. It is not 53, which a DNS server on the host may have bound on all addresses. */
+export const DNS_PORT = 15_053;
+
+export interface Redirect {
+  /** The service address that containers call. */
+  readonly address: string;
+  /** `undefined` for all ports that no other redirect names. */
+  readonly port: number | undefined;
+  /** The `host:port` of the agent's listener. */
+  readonly listen: string;
+}
+
+/** Builds the nftables script from validated addresses and numbers only, never from names. */
+export function bridgeRules(
+  { gateway, serviceRange }: BridgeSubnet,
+  redirects: readonly Redirect[],
+): string {
+  const specificFirst = [...redirects].sort((a, b) => (b.port ?? 0) - (a.port ?? 0));
+  return [
+    `table inet ${RULES_TABLE}`,
+    `delete table inet ${RULES_TABLE}`,
+    `table inet ${RULES_TABLE} {`,
+    // This chain precedes Docker's rules (priority -100), which apply published ports to every local address.
+    ...nftChain("calls", "nat hook prerouting priority -110", [
+      `iifname != "${BRIDGE_NAME}" return`,
+      ...["udp", "tcp"].map(
+        (protocol) => `ip daddr ${gateway} ${protocol} dport 53 dnat ip to ${gateway}:${DNS_PORT}`,
+      ),
+      ...specificFirst.map(
+        ({ address, port, listen }) =>
+          `ip daddr ${address} tcp dport ${port ?? "1-65535"} dnat ip to ${listen}`,
+      ),
+    ]),
+    // Without this chain, host processes that listen on all addresses would answer at the service addresses.
+    ...nftChain("unassigned", "filter hook input priority 0", [
+      "ct status dnat return",
+      `ip daddr ${serviceRange} meta l4proto tcp reject with tcp reset`,
+      `ip daddr ${serviceRange} meta l4proto udp reject`,
+    ]),
+    "}\n",
+  ].join("\n");
+}

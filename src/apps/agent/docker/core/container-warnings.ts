@@ -1,0 +1,46 @@
+import type { Port } from "../../../../shared/core/instance.ts";
+import { type Container, SIGNAL } from "./container.ts";
+
+/** Returns a warning if a container on the bridge can forge the source addresses by which the agent identifies callers. */
+export function spoofingWarnings({
+  isPrivileged,
+  addedCapabilities: added,
+  droppedCapabilities: dropped,
+}: Container): string[] {
+  const risk = "so it can use the address and identity of another container";
+  if (isPrivileged) return [`it is privileged, ${risk}; remove privileged`];
+  const isAdded = (name: string): boolean =>
+    added.includes("ALL") ? !dropped.includes(name) : added.includes(name);
+  const hasDefaultRaw = !dropped.includes("NET_RAW") && !dropped.includes("ALL");
+  const held = ["NET_RAW", "NET_ADMIN"].filter(
+    (name) => isAdded(name) || (name === "NET_RAW" && hasDefaultRaw),
+  );
+  return held.map(
+    (name) =>
+      `it has the capability ${name}, ${risk}; list ${name} in cap_drop, and not in cap_add`,
+  );
+}
+
+/** Returns the settings with which a container that has joined would lose requests or bypass the mesh. */
+export function memberWarnings(
+  { dnsServers, stopSignal, publishedPorts }: Container,
+  ports: readonly Port[],
+  { gateway, isSecured }: { readonly gateway: string; readonly isSecured: boolean },
+): string[] {
+  const warnings: string[] = [];
+  if (dnsServers[0] !== gateway)
+    warnings.push(
+      `it cannot resolve service names, because the agent is not its first DNS server; set dns: ${gateway}`,
+    );
+  const isHttp = ports.length > 0 && ports.every(({ protocol }) => protocol !== "tcp");
+  if (isHttp && stopSignal !== SIGNAL.cont)
+    warnings.push(
+      "it gets its stop signal before it is drained, so a deploy can lose requests; set stop_signal: SIGCONT",
+    );
+  for (const { port } of ports)
+    if (isSecured && publishedPorts.includes(port))
+      warnings.push(
+        `its port ${port} is published, which bypasses access rules; remove the port from ports`,
+      );
+  return warnings;
+}

@@ -1,0 +1,74 @@
+export const LABEL_PREFIX = "weir.mesh/";
+
+/** What the agent knows about a container. Signals are numbers, and times are wall-clock times. */
+export interface Container {
+  readonly id: string;
+  readonly name: string;
+  /** `running` includes paused containers. */
+  readonly state: "created" | "running" | "exited";
+  readonly startedAtMs: number;
+  /** Docker's view of the container. A running container without a health check is `healthy`. */
+  readonly health: "starting" | "healthy" | "unhealthy" | "paused";
+  readonly isOnBridge: boolean;
+  /** The address on the bridge; `""` while the container has none. */
+  readonly address: string;
+  /** The container's Weir labels, without their prefix. */
+  readonly labels: Readonly<Record<string, string>>;
+  /** The Weir labels of the container's image; `undefined` if Docker no longer has the image. */
+  readonly imageLabels: Readonly<Record<string, string>> | undefined;
+  readonly exposedPorts: readonly number[];
+  /** The container's TCP ports that Docker publishes on the host. */
+  readonly publishedPorts: readonly number[];
+  readonly isPrivileged: boolean;
+  /** Capability names, in upper case and without `CAP_`. */
+  readonly addedCapabilities: readonly string[];
+  readonly droppedCapabilities: readonly string[];
+  readonly dnsServers: readonly string[];
+  readonly stopSignal: number;
+  readonly imageStopSignal: number;
+  /** The time between the stop signal and SIGKILL. */
+  readonly graceMs: number;
+}
+
+export interface SentSignal {
+  readonly signal: number;
+  readonly atMs: number;
+}
+
+/** Linux's signal numbers. Source: signal(7). */
+export const SIGNAL = { kill: 9, term: 15, cont: 18 } as const;
+
+/** How long a container may outlive its grace period before the agent concludes that Docker is not stopping it. */
+const KILL_MARGIN_MS = 5_000;
+
+export interface ContainerStop {
+  /** When the drain must end, so that the application keeps half of its grace period. */
+  readonly drainUntilMs: number;
+  /** The signal that the agent must send after the drain; `undefined` if the application has already got one. */
+  readonly owedSignal: number | undefined;
+}
+
+/** Decides whether a container is stopping. Other signals, such as a SIGHUP for a reload, do not count. */
+export function findStop(
+  container: Container,
+  signals: readonly SentSignal[],
+  nowMs: number,
+): ContainerStop | undefined {
+  const { state, startedAtMs, stopSignal, imageStopSignal, graceMs } = container;
+  const actualSignal = stopSignal === SIGNAL.cont ? imageStopSignal : stopSignal;
+  const lifetimeMs = graceMs + KILL_MARGIN_MS;
+  const stops = signals.filter(
+    ({ signal, atMs }) =>
+      [stopSignal, actualSignal, SIGNAL.kill].includes(signal) &&
+      atMs >= startedAtMs &&
+      nowMs < atMs + lifetimeMs,
+  );
+  const [first] = stops;
+  if (state !== "running" || first === undefined) return undefined;
+  return {
+    drainUntilMs: first.atMs + graceMs / 2,
+    owedSignal: stops.some(({ signal }) => signal === actualSignal || signal === SIGNAL.kill)
+      ? undefined
+      : actualSignal,
+  };
+}

@@ -1,0 +1,141 @@
+/** The parts of the Engine API's responses that the agent reads. Source: api/swagger.yaml in moby/moby. */
+import { constants } from "node:os";
+import { z } from "zod";
+import { type Container, LABEL_PREFIX, SIGNAL } from "../core/container.ts";
+import { NETWORK_NAME } from "../core/subnet.ts";
+
+/** The engine sends `null` for empty lists and maps, or omits them. */
+const texts = z
+  .array(z.string())
+  .nullish()
+  .transform((list) => list ?? []);
+const textMap = z
+  .record(z.string(), z.string())
+  .nullish()
+  .transform((map) => map ?? {});
+const tcpPorts = z
+  .record(z.string(), z.unknown())
+  .nullish()
+  .transform((map) =>
+    Object.keys(map ?? {})
+      .filter((key) => /^\d+(\/tcp)?$/.test(key))
+      .map((key) => Number.parseInt(key, 10)),
+  );
+
+export const containerListSchema = z.array(z.object({ Id: z.string(), State: z.string() }));
+
+export const containerSchema = z.object({
+  Id: z.string(),
+  Name: z.string(),
+  Image: z.string(),
+  State: z.object({
+    Status: z.string(),
+    StartedAt: z.string(),
+    Health: z.object({ Status: z.string() }).nullish(),
+  }),
+  Config: z.object({
+    Labels: textMap,
+    ExposedPorts: tcpPorts,
+    StopSignal: z.string().nullish(),
+    StopTimeout: z.number().nullish(),
+  }),
+  HostConfig: z.object({
+    Privileged: z.boolean().nullish(),
+    PublishAllPorts: z.boolean().nullish(),
+    PortBindings: tcpPorts,
+    CapAdd: texts,
+    CapDrop: texts,
+    Dns: texts,
+  }),
+  NetworkSettings: z.object({
+    Networks: z
+      .record(z.string(), z.object({ IPAddress: z.string().nullish() }).nullable())
+      .nullish(),
+  }),
+});
+
+export const imageSchema = z.object({
+  Config: z.object({ Labels: textMap, StopSignal: z.string().nullish() }).nullish(),
+});
+
+export const networkSchema = z.object({
+  Options: textMap,
+  IPAM: z.object({
+    Config: z
+      .array(z.object({ Subnet: z.string(), IPRange: z.string(), Gateway: z.string() }).partial())
+      .nullish(),
+  }),
+});
+
+export const eventSchema = z.object({
+  Type: z.string(),
+  Action: z.string(),
+  Actor: z.object({ ID: z.string(), Attributes: textMap }),
+  timeNano: z.number(),
+});
+
+export type EngineEvent = z.infer<typeof eventSchema>;
+export type EngineImage = z.infer<typeof imageSchema>;
+
+const DEFAULT_GRACE_SECONDS = 10;
+
+/** Replaces an unlimited grace period, which Docker writes as a negative number. */
+const MAX_GRACE_SECONDS = 86_400;
+
+export function toContainerState(status: string): Container["state"] {
+  if (status === "running" || status === "paused") return "running";
+  return status === "created" ? "created" : "exited";
+}
+
+export function toContainer(
+  { Id, Name, State, Config, HostConfig, NetworkSettings }: z.infer<typeof containerSchema>,
+  image: EngineImage | undefined,
+): Container {
+  const endpoint = NetworkSettings.Networks?.[NETWORK_NAME];
+  const state = toContainerState(State.Status);
+  const graceSeconds = Config.StopTimeout ?? DEFAULT_GRACE_SECONDS;
+  const checked = (["starting", "unhealthy"] as const).find((one) => one === State.Health?.Status);
+  return {
+    id: Id,
+    name: Name.replace(/^\//, ""),
+    state,
+    startedAtMs: Date.parse(State.StartedAt),
+    health: State.Status === "paused" ? "paused" : (checked ?? "healthy"),
+    isOnBridge: endpoint !== undefined,
+    address: (state === "running" && endpoint?.IPAddress) || "",
+    labels: weirLabels(Config.Labels),
+    imageLabels: image && weirLabels(image.Config?.Labels ?? {}),
+    exposedPorts: Config.ExposedPorts,
+    publishedPorts: HostConfig.PublishAllPorts ? Config.ExposedPorts : HostConfig.PortBindings,
+    isPrivileged: HostConfig.Privileged === true,
+    addedCapabilities: HostConfig.CapAdd.map(capabilityName),
+    droppedCapabilities: HostConfig.CapDrop.map(capabilityName),
+    dnsServers: HostConfig.Dns,
+    stopSignal: signalNumber(Config.StopSignal),
+    imageStopSignal: signalNumber(image?.Config?.StopSignal),
+    graceMs:
+      1_000 * (graceSeconds < 0 ? MAX_GRACE_SECONDS : Math.min(graceSeconds, MAX_GRACE_SECONDS)),
+  };
+}
+
+function weirLabels(labels: Container["labels"]): Container["labels"] {
+  const own = Object.entries(labels).filter(([name]) => name.startsWith(LABEL_PREFIX));
+  return Object.fromEntries(own.map(([name, value]) => [name.slice(LABEL_PREFIX.length), value]));
+}
+
+function capabilityName(name: string): string {
+  return name.toUpperCase().replace(/^CAP_/, "");
+}
+
+/** Docker accepts a number, or a name with or without `SIG`, such as `quit` or `SIGRTMIN+3`. */
+function signalNumber(text: string | null | undefined): number {
+  const [, name = "", offset = "0"] =
+    /^(?:SIG)?(\w+)([+-]\d+)?$/.exec(text?.toUpperCase() ?? "") ?? [];
+  const known: Readonly<Record<string, number>> = {
+    ...constants.signals,
+    SIGCONT: SIGNAL.cont,
+    SIGRTMIN: 34,
+    SIGRTMAX: 64,
+  };
+  return Number(name) || (known[`SIG${name}`] ?? SIGNAL.term) + Number(offset);
+}

@@ -1,0 +1,207 @@
+import { once, setMaxListeners } from "node:events";
+import type { IncomingMessage } from "node:http";
+import type { z } from "zod";
+import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
+import { parseJsonOrUndefined } from "../../../../shared/core/parse-json.ts";
+import { type HttpResponse, sendHttpRequest } from "../../../../shared/http/http-request.ts";
+import { request } from "../../../../shared/http/node-http.ts";
+import type { Container } from "../core/container.ts";
+import { BRIDGE_NAME, type BridgeSubnet, NETWORK_NAME } from "../core/subnet.ts";
+import {
+  containerListSchema,
+  containerSchema,
+  type EngineEvent,
+  type EngineImage,
+  eventSchema,
+  imageSchema,
+  networkSchema,
+  toContainer,
+  toContainerState,
+} from "./engine-responses.ts";
+
+/** The minor versions of API 1 whose specification covers the agent's calls. Docker 20.10 introduced 1.41. */
+const VERSIONS = { oldest: 41, newest: 56 };
+
+/** Docker answers an inspection only after a pending start, which takes seconds on a busy host. */
+const TIMEOUT_MS = 20_000;
+
+/** Enough for a list of about 10,000 containers. */
+const MAX_BODY_BYTES = 32 * 2 ** 20;
+
+/** Bounds the cache of images, to which every deploy adds an entry. */
+const MAX_IMAGES = 1_000;
+
+/** The filter omits the three `exec` events that each run of a health check causes. */
+const EVENT_FILTERS = JSON.stringify({
+  type: ["container", "network"],
+  event: [
+    "create",
+    "start",
+    "kill",
+    "die",
+    "destroy",
+    "pause",
+    "unpause",
+    "rename",
+    "health_status",
+    "connect",
+    "disconnect",
+  ],
+});
+
+const BRIDGE_OPTIONS = {
+  "com.docker.network.bridge.name": BRIDGE_NAME,
+  "com.docker.network.bridge.enable_icc": "false",
+};
+
+/** A client of the Docker Engine API. Its methods reject with a MeshError that names the cause. */
+export class DockerEngine {
+  readonly #socketPath: string;
+  readonly #closed = new AbortController();
+  readonly #images = new Map<string, EngineImage>();
+  #prefix = "";
+
+  constructor(socketPath: string) {
+    this.#socketPath = socketPath;
+    setMaxListeners(0, this.#closed.signal);
+  }
+
+  /** Selects the newest API version that both sides know. Call it at each reconnection, because Docker may have been upgraded. */
+  async negotiate(): Promise<void> {
+    const version = String((await this.#send("GET", "/_ping")).headers["api-version"] ?? "unknown");
+    const minor = Number(/^1\.(\d+)$/.exec(version)?.[1] ?? 0);
+    if (minor < VERSIONS.oldest)
+      throw new MeshError(
+        "INVALID_ARGUMENT",
+        `the engine at ${this.#socketPath} has API version ${version}; --docker needs 1.${VERSIONS.oldest} (Docker 20.10) or newer`,
+      );
+    this.#prefix = `/v1.${Math.min(minor, VERSIONS.newest)}`;
+  }
+
+  /** Creates the bridge network, or verifies the existing network. */
+  async ensureNetwork({ cidr, containerRange, gateway }: BridgeSubnet): Promise<void> {
+    const ranges = { Subnet: cidr, IPRange: containerRange, Gateway: gateway };
+    const network = await this.#read(`/networks/${NETWORK_NAME}`, networkSchema);
+    if (network === undefined) {
+      const wanted = {
+        Name: NETWORK_NAME,
+        Driver: "bridge",
+        EnableIPv6: false,
+        IPAM: { Config: [ranges] },
+        Options: BRIDGE_OPTIONS,
+      };
+      await this.#send("POST", `${this.#prefix}/networks/create`, [], JSON.stringify(wanted));
+      return;
+    }
+    const actual: Readonly<Record<string, string | undefined>> = {
+      ...network.IPAM.Config?.[0],
+      ...network.Options,
+    };
+    for (const [name, value] of Object.entries({ ...ranges, ...BRIDGE_OPTIONS }))
+      if (actual[name] !== value)
+        throw new MeshError(
+          "INVALID_ARGUMENT",
+          `the Docker network ${NETWORK_NAME} has ${name} ${actual[name] ?? "unset"}, but the agent needs ${value}; change --docker, or run: docker network rm ${NETWORK_NAME}`,
+        );
+  }
+
+  /** Returns the state of every container, by id. */
+  async list(): Promise<Map<string, Container["state"]>> {
+    const listed = await this.#read("/containers/json?all=true", containerListSchema, []);
+    return new Map(listed?.map(({ Id, State }) => [Id, toContainerState(State)]));
+  }
+
+  /** @returns `undefined` if the container no longer exists */
+  async inspect(id: string): Promise<Container | undefined> {
+    const found = await this.#read(`/containers/${id}/json`, containerSchema);
+    if (found === undefined) return undefined;
+    const image =
+      this.#images.get(found.Image) ??
+      (await this.#read(`/images/${found.Image}/json`, imageSchema));
+    if (this.#images.size >= MAX_IMAGES) this.#images.clear();
+    if (image !== undefined) this.#images.set(found.Image, image);
+    return toContainer(found, image);
+  }
+
+  /** Sends a signal, unless the container is gone (404) or has exited (409). */
+  async signal(id: string, signal: number): Promise<void> {
+    await this.#send("POST", `${this.#prefix}/containers/${id}/kill?signal=${signal}`, [404, 409]);
+  }
+
+  /** Streams the events since a wall-clock time, until `signal` aborts or Docker ends the stream. */
+  async *events(sinceMs: number, signal: AbortSignal): AsyncGenerator<EngineEvent> {
+    const query = new URLSearchParams({
+      since: String(Math.floor(sinceMs / 1_000)),
+      filters: EVENT_FILTERS,
+    });
+    const call = request({
+      socketPath: this.#socketPath,
+      path: `${this.#prefix}/events?${query}`,
+      agent: false,
+      signal,
+    });
+    // After the response headers, the response stream reports errors too.
+    call.on("error", () => undefined).end();
+    const [response] = (await once(call, "response")) as [IncomingMessage];
+    if (response.statusCode !== 200)
+      throw this.#error(`GET /events answered ${response.statusCode}`);
+    let rest = "";
+    for await (const chunk of response.setEncoding("utf8")) {
+      const lines = `${rest}${chunk}`.split("\n");
+      rest = lines.pop() ?? "";
+      if (rest.length > MAX_BODY_BYTES) throw this.#error("an event is too large");
+      for (const line of lines)
+        if (line.trim() !== "") yield this.#parse("/events", line, eventSchema);
+    }
+  }
+
+  /** Cancels the pending requests. */
+  close(): void {
+    this.#closed.abort();
+  }
+
+  async #read<Body>(
+    path: string,
+    schema: z.ZodType<Body>,
+    tolerated: readonly number[] = [404],
+  ): Promise<Body | undefined> {
+    const { status, body } = await this.#send("GET", `${this.#prefix}${path}`, tolerated);
+    return tolerated.includes(status) ? undefined : this.#parse(path, body.toString(), schema);
+  }
+
+  #parse<Body>(path: string, text: string, schema: z.ZodType<Body>): Body {
+    const { success, data, error } = schema.safeParse(parseJsonOrUndefined(text));
+    if (success) return data;
+    throw this.#error(
+      `the response to ${path} has an unexpected ${error.issues[0]?.path.join(".") || "format"}`,
+    );
+  }
+
+  async #send(
+    method: string,
+    path: string,
+    tolerated: readonly number[] = [],
+    body?: string,
+  ): Promise<HttpResponse> {
+    const response = await sendHttpRequest(`http://docker${path}`, {
+      method,
+      body,
+      headers: body === undefined ? {} : { "content-type": "application/json" },
+      socketPath: this.#socketPath,
+      timeoutMs: TIMEOUT_MS,
+      maxBodyBytes: MAX_BODY_BYTES,
+      signal: this.#closed.signal,
+    }).catch((error: unknown) => {
+      throw this.#error(
+        `${errorMessage(error)}. Check that Docker runs, and that the agent may open its socket`,
+      );
+    });
+    if (response.status < 300 || tolerated.includes(response.status)) return response;
+    const { message = "no reason given" } = Object(parseJsonOrUndefined(response.body.toString()));
+    throw this.#error(`${method} ${path} answered ${response.status}: ${message}`);
+  }
+
+  #error(why: string): MeshError {
+    return new MeshError("UNREACHABLE", `cannot use Docker at ${this.#socketPath}: ${why}`);
+  }
+}

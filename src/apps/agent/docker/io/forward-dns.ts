@@ -1,0 +1,56 @@
+import { createSocket } from "node:dgram";
+import { connect, isIP } from "node:net";
+import { type HostPort, splitHostPort } from "../../../../shared/core/host-port.ts";
+import { withLengthPrefix } from "../../../../shared/dns/dns-listener.ts";
+import { HEADER_BYTES } from "../../../../shared/dns/dns-query.ts";
+
+/** Leaves time for a second server within the 5 s that resolvers wait by default. */
+const TIMEOUT_MS = 2_000;
+
+type Settle = (response?: Buffer) => void;
+
+/** Sends a query unchanged to each server in turn. @returns the first response; `undefined` if no server responds */
+export async function forwardDnsQuery(
+  query: Buffer,
+  transport: "udp" | "tcp",
+  servers: readonly string[],
+): Promise<Buffer | undefined> {
+  for (const server of servers) {
+    const { promise, resolve } = Promise.withResolvers<Buffer | undefined>();
+    const settle: Settle = (response) => resolve(response);
+    const target = isIP(server) ? { host: server, port: 53 } : splitHostPort(server);
+    const close = (transport === "udp" ? askByUdp : askByTcp)(query, target, settle);
+    const timer = setTimeout(settle, TIMEOUT_MS);
+    const response = await promise;
+    clearTimeout(timer);
+    close();
+    if (response !== undefined) return response;
+  }
+  return undefined;
+}
+
+/** Each query has its own socket, whose random port makes responses hard to forge. Source: RFC 5452, 9.2. */
+function askByUdp(query: Buffer, { host, port }: HostPort, settle: Settle): () => void {
+  const socket = createSocket(host.includes(":") ? "udp6" : "udp4");
+  socket.on("error", () => settle());
+  socket.on("connect", () => socket.send(query));
+  socket.on("message", (response) => {
+    if (response.length >= HEADER_BYTES && response.readUInt16BE(0) === query.readUInt16BE(0))
+      settle(response);
+  });
+  socket.connect(port, host);
+  return () => socket.close();
+}
+
+function askByTcp(query: Buffer, target: HostPort, settle: Settle): () => void {
+  const socket = connect(target);
+  let received = Buffer.alloc(0);
+  socket.on("error", () => settle()).on("close", () => settle());
+  socket.on("data", (bytes: Buffer) => {
+    received = Buffer.concat([received, bytes]);
+    const end = 2 + (received.length < 2 ? 0 : received.readUInt16BE(0));
+    if (received.length >= end) settle(received.subarray(2, end));
+  });
+  socket.write(withLengthPrefix(query));
+  return () => socket.destroy();
+}

@@ -1,0 +1,208 @@
+import { z } from "zod";
+import type { ProbePlan } from "../../../client/health-monitor.ts";
+import type { InboundInstance } from "../../../proxy/inbound-address.ts";
+import {
+  inboundInstanceSchema,
+  inboundViolations,
+  withAdvertisedAddress,
+} from "../../../proxy/inbound-settings.ts";
+import { parseLocalInstances } from "../../../proxy/local-instances.ts";
+import { splitServiceName } from "../../../proxy/settings.ts";
+import { closestWord } from "../../../shared/config/closest.ts";
+import { parseSettings } from "../../../shared/config/parse-settings.ts";
+import { serviceField } from "../../../shared/config/word-fields.ts";
+import type { Port } from "../../../shared/core/instance.ts";
+import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
+import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
+import { quoteUntrusted } from "../../../shared/core/text.ts";
+import type { ProbeResult, Prober } from "../../../shared/probe/prober.ts";
+import type { ProxyConfig } from "../runtime/settings.ts";
+import { type Container, LABEL_PREFIX } from "./core/container.ts";
+import { NETWORK_NAME } from "./core/subnet.ts";
+
+const LABELS = ["service", "port", "protocol", "instance"];
+
+const protocolSchema = z.enum(["http1", "http2", "grpc", "tcp"]);
+
+const instanceLabelSchema = inboundInstanceSchema.omit({
+  service: true,
+  id: true,
+  port: true,
+  ports: true,
+  sourceAddress: true,
+});
+
+/** Docker reports exits immediately, so the default probe can be rare while it passes. */
+const DEFAULT_PROBE_PACE = { intervalMs: 500, healthyIntervalMs: 10_000 };
+
+/** These probers replace the probe while Docker reports that the container cannot serve. */
+const FAILING_PROBERS = {
+  starting: constantProber({
+    ok: false,
+    detail: "Docker's health check has not passed yet",
+    isStarting: true,
+  }),
+  unhealthy: constantProber({ ok: false, detail: "Docker's health check fails" }),
+  paused: constantProber({ ok: false, detail: "the container is paused" }),
+};
+
+export interface Membership {
+  readonly service: ServiceKey;
+  /** `undefined` for a container that only makes calls. */
+  readonly local: InboundInstance | undefined;
+}
+
+type LabelDefaults = Pick<ProxyConfig, "namespace" | "locality">;
+
+/**
+ * Translates a container's labels and state into its service and instance.
+ * @returns `undefined` for a container that does not ask to join
+ * @throws MeshError INVALID_ARGUMENT that names the wrong label
+ */
+export function readMembership(
+  container: Container,
+  defaults: LabelDefaults,
+): Membership | undefined {
+  const labels = ownLabels(container);
+  if (Object.keys(labels).length === 0) return undefined;
+  for (const name of Object.keys(labels).filter((one) => !LABELS.includes(one))) {
+    const guess = closestWord(name, LABELS);
+    throw labelError(
+      name,
+      `is unknown; ${guess ? `did you mean ${LABEL_PREFIX}${guess}?` : `the labels are ${LABELS.join(", ")}`}`,
+    );
+  }
+  const { service: name, instance = "" } = labels;
+  if (name === undefined) throw labelError("service", "is missing");
+  if (!serviceField.safeParse(name).success)
+    throw labelError(
+      "service",
+      `is ${quoteUntrusted(name)}; write NAME or NAMESPACE/NAME with lower-case letters, digits and hyphens`,
+    );
+  if (!container.isOnBridge)
+    throw labelError(
+      "service",
+      `needs the Docker network ${NETWORK_NAME}; add it to the container's networks`,
+    );
+  const { namespace, service } = splitServiceName(name, defaults.namespace);
+  const ports = readPorts(labels, container.exposedPorts);
+  const unused = ["protocol", "instance"].find((one) => ports.length === 0 && one in labels);
+  if (unused !== undefined) throw labelError(unused, `has no effect without ${LABEL_PREFIX}port`);
+  return {
+    service: serviceKey(namespace, service),
+    local:
+      ports.length === 0
+        ? undefined
+        : readInstance(container, { service, ports }, instance, {
+            namespace,
+            locality: defaults.locality,
+          }),
+  };
+}
+
+/** Drops inherited labels, because the author of an image must not choose the identity of its containers. */
+function ownLabels({ labels, imageLabels, isOnBridge }: Container): Container["labels"] {
+  const isAsking = isOnBridge && "service" in labels;
+  if (isAsking && imageLabels === undefined)
+    throw labelError(
+      "service",
+      "may come from the image, which Docker no longer has; recreate the container",
+    );
+  if (isAsking && labels["service"] === imageLabels?.["service"])
+    throw labelError(
+      "service",
+      "is ignored, because the image has the same label; set it on the container as NAMESPACE/NAME, or remove it from the image",
+    );
+  return Object.fromEntries(
+    Object.entries(labels).filter(([name, value]) => imageLabels?.[name] !== value),
+  );
+}
+
+function readPorts(
+  { port: given, protocol: named = "http1" }: Container["labels"],
+  exposed: readonly number[],
+): Port[] {
+  if (given === "none") return [];
+  if (given === undefined && exposed.length > 1)
+    throw labelError(
+      "port",
+      `is missing, and the container exposes several ports: ${exposed.join(", ")}`,
+    );
+  const numbers =
+    given?.split(",").map((one) => (/^\s*\d+\s*$/.test(one) ? Number(one) : 0)) ?? exposed;
+  if (numbers.some((port, i) => port < 1 || port > 65_535 || numbers.indexOf(port) !== i))
+    throw labelError(
+      "port",
+      `is ${quoteUntrusted(given ?? "")}; write distinct port numbers, like 8080 or 8080,9090, or none`,
+    );
+  const protocols = named.split(",").map((one) => one.trim());
+  return numbers.map((port, i) => {
+    const protocol = protocolSchema.safeParse(protocols[i] ?? protocols[0]).data;
+    if (protocol === undefined || ![1, numbers.length].includes(protocols.length))
+      throw labelError(
+        "protocol",
+        `is ${quoteUntrusted(named)}; write http1, http2, grpc or tcp, either once or once for each port`,
+      );
+    return { name: numbers.length === 1 ? "main" : `port-${port}`, port, protocol };
+  });
+}
+
+function readInstance(
+  container: Container,
+  served: { service: string; ports: Port[] },
+  text: string,
+  { namespace, locality }: LabelDefaults,
+): InboundInstance {
+  const { inbound = "auto", ...fields } = parseInstanceLabel(text);
+  if (inbound === "none")
+    throw labelError(
+      "instance",
+      "cannot set inbound to none, because only the agent can reach the container",
+    );
+  // Names repeat across hosts, so the id also holds the short form of the container's id.
+  const id = `${container.name.slice(0, 100)}@${container.id.slice(0, 12)}`;
+  const entry = { ...fields, ...served, id, inbound };
+  const {
+    instances: [local],
+    violations,
+  } = parseLocalInstances([withAdvertisedAddress(entry)], namespace, locality);
+  const problems = [...inboundViolations([entry]), ...violations].map(
+    ({ path, description }) => `${path.slice(2).join(".")}: ${description}`,
+  );
+  if (local === undefined || problems.length > 0)
+    throw labelError(text === "" ? "port" : "instance", `is invalid: ${problems.join("; ")}`);
+  if (local.probe === undefined)
+    throw labelError(
+      "instance",
+      "cannot turn off the probe, which finds out when the container accepts connections",
+    );
+  const probe = containerProbe(
+    { ...local.probe, ...(fields.probe === undefined && DEFAULT_PROBE_PACE) },
+    container,
+  );
+  return { ...local, inbound, probe, programHost: container.address, isPortClosed: true };
+}
+
+function parseInstanceLabel(text: string): z.infer<typeof instanceLabelSchema> {
+  if (text === "") return instanceLabelSchema.parse({});
+  try {
+    return parseSettings(instanceLabelSchema, { flags: {}, env: {}, file: { path: "label", text } })
+      .settings;
+  } catch (error) {
+    throw labelError("instance", `is invalid: ${errorMessage(error).replace(/\s+/g, " ")}`);
+  }
+}
+
+function containerProbe(plan: ProbePlan, { address, health }: Container): ProbePlan {
+  const target = { ...plan.target, host: address };
+  if (health === "healthy") return { ...plan, target };
+  return { ...plan, target, prober: FAILING_PROBERS[health], thresholds: { rise: 1, fall: 1 } };
+}
+
+function constantProber(result: ProbeResult): Prober {
+  return { probe: async () => result };
+}
+
+function labelError(name: string, problem: string): MeshError {
+  return new MeshError("INVALID_ARGUMENT", `the label ${LABEL_PREFIX}${name} ${problem}`);
+}

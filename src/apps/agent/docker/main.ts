@@ -1,0 +1,197 @@
+/** The agent of a Docker host. See docs/internals/adr/0021-docker-containers-by-label.md. */
+import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
+import { errorMessage } from "../../../shared/core/mesh-error.ts";
+import { type CleanupStack, startWithCleanup } from "../../../shared/process/cleanup-stack.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
+import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
+import { type ApplicationConfig, commandOnlySettings } from "../application/config.ts";
+import { type ApplicationProxy, openApplication } from "../application/open-application.ts";
+import { planApplicationReload } from "../application/reload-plan.ts";
+import { rejectRoleChange } from "../application/running-agent.ts";
+import { defaultAgentId } from "../config/schema.ts";
+import type { AgentConfig } from "../config.ts";
+import type { RunningMachine } from "../machine/main.ts";
+import { machinePages, programView } from "../machine/pages.ts";
+import type { ConfigChange } from "../runtime/change.ts";
+import { adminListener } from "../runtime/io/admin-listeners.ts";
+import { applyProcessLimits } from "../runtime/io/process-limits.ts";
+import { ListenerSet } from "../runtime/listener-set.ts";
+import {
+  openRuntime,
+  type ProcessRuntime,
+  type RuntimeStartOptions,
+  withKnownReplicas,
+} from "../runtime/open-runtime.ts";
+import { isDefaultSetting } from "../runtime/settings.ts";
+import { type BridgeOptions, openBridge } from "./bridge.ts";
+import type { DockerConfig } from "./config.ts";
+import { Containers } from "./containers.ts";
+import { EngineFollower } from "./engine-follower.ts";
+import { DockerEngine } from "./io/engine.ts";
+import { ServiceProxies } from "./service-proxies.ts";
+
+/** The interval at which the proxies of services without containers are closed. */
+const SWEEP_MS = 10_000;
+
+type DockerStartOptions = RuntimeStartOptions & BridgeOptions;
+
+/** @throws MeshError if Docker, the network rules, the admin port or the identity cannot be used */
+export function runDockerAgent(
+  config: DockerConfig,
+  softwareVersion: string,
+  options: DockerStartOptions = {},
+): Promise<RunningMachine> {
+  return startWithCleanup(options.signal, (cleanup) =>
+    startDockerAgent(config, softwareVersion, options, cleanup),
+  );
+}
+
+async function startDockerAgent(
+  first: DockerConfig,
+  version: string,
+  options: DockerStartOptions,
+  cleanup: CleanupStack,
+): Promise<RunningMachine> {
+  const engine = new DockerEngine(first.engineSocket);
+  cleanup.defer(() => engine.close());
+  await cleanup.waitFor(engine.negotiate().then(() => engine.ensureNetwork(first.docker)));
+  const runtime = await openRuntime(first, version, { address: first.admin }, cleanup);
+  const { log, security, changes } = runtime;
+  const unused = commandOnlySettings(first);
+  if (unused.length > 0) log.warn({ unused }, "these settings apply only to a command");
+  let current = first;
+  let isFileInForce = true;
+  const { host, proxies, containers, hostProblems } = await serveContainers(
+    () => current,
+    engine,
+    runtime,
+    options,
+    cleanup,
+  );
+  const whyNotReady = (): string[] => [...hostProblems(), ...host.proxy.whyNotReady()];
+  const pages = machinePages({
+    version,
+    config: () => current.sources,
+    programs: () => proxies.all,
+    isFileInForce: () => isFileInForce,
+    whyNotReady,
+  });
+  const admin = new ListenerSet();
+  const prepareAdmin = (config: DockerConfig, change: ConfigChange): void => {
+    const mayMove = options.movesDefaultPorts === true && isDefaultSetting(config, "admin");
+    admin.prepare(
+      [adminListener(config, pages, { security, mayMove, isAnnounced: false })],
+      change,
+    );
+  };
+  await cleanup.open(
+    () => changes.apply((change) => prepareAdmin(first, change), { takeOver: false }),
+    () => changes.close().then(() => admin.close()),
+  );
+
+  const reload = async (read: () => AgentConfig): Promise<SettingsReloadResult> => {
+    isFileInForce = false;
+    const wanted = read() as DockerConfig;
+    rejectRoleChange(first.role, wanted.role);
+    security.reload();
+    const { programs, programOf } = current;
+    const { applied, needRestart } = planApplicationReload(current, {
+      ...wanted,
+      programs,
+      programOf,
+    } as DockerConfig);
+    // Nothing is applied in that case, because the proxies of new services would otherwise differ from the running ones.
+    if (needRestart.length > 0) return { applied: [], needRestart: [...needRestart, ...applied] };
+    await changes.apply((change) => {
+      prepareAdmin(wanted, change);
+      return host.reload(hostConfig(wanted), change);
+    });
+    current = wanted;
+    const failed: string[] = [];
+    for (const proxy of proxies.all) {
+      const { program } = proxy.config;
+      await proxy
+        .reload(wanted.programOf(program))
+        .catch((error: unknown) => failed.push(`${program}: ${errorMessage(error)}`));
+    }
+    containers.review();
+    isFileInForce = failed.length === 0;
+    return { applied, needRestart, failed };
+  };
+
+  applyProcessLimits(runtime);
+  return {
+    get adminAddress() {
+      return admin.addresses.get("admin") ?? "";
+    },
+    isTls: security.certificates !== undefined,
+    programs: () => proxies.all.map(programView),
+    whyNotReady,
+    reload,
+    stop: cleanup.close,
+  };
+}
+
+interface ServedContainers {
+  /** The proxy that looks up services and reports problems, even while no container has joined. It carries no calls. */
+  readonly host: ApplicationProxy;
+  readonly proxies: ServiceProxies;
+  readonly containers: Containers;
+  /** Returns the problems that affect all containers. */
+  hostProblems(): string[];
+}
+
+async function serveContainers(
+  config: () => DockerConfig,
+  engine: DockerEngine,
+  runtime: ProcessRuntime,
+  options: BridgeOptions,
+  cleanup: CleanupStack,
+): Promise<ServedContainers> {
+  const { log, joined, cache, changes } = runtime;
+  const host = await openApplication(
+    withKnownReplicas(hostConfig(config()), joined),
+    runtime,
+    { traits: {}, member: joined?.identity },
+    cleanup,
+  );
+  await changes.apply(host.start, { takeOver: false, signal: cleanup.signal });
+  const proxies = new ServiceProxies((service) => config().programOf(service), runtime);
+  const deps = { clock, log, engine, proxies, config, isSecured: joined !== undefined };
+  const containers = new Containers(deps);
+  const follower = new EngineFollower({
+    engine,
+    clock,
+    log,
+    onChange: containers.update.bind(containers),
+  });
+  const read = Promise.withResolvers<void>();
+  const bridgeProblem = await openBridge(
+    { ...deps, containers, host, cache, containersRead: read.promise },
+    options,
+    cleanup,
+  );
+  // At a stop, all containers drain before any proxy closes, because a draining container may still make calls.
+  cleanup.defer(() => follower.stop());
+  cleanup.defer(() => proxies.close());
+  cleanup.defer(() => containers.leave());
+  const sweep = (): void =>
+    void proxies
+      .closeUnused(containers.activeServices(), clock.nowMs())
+      .catch((err: unknown) => log.error({ err }, "an unused proxy did not stop cleanly"));
+  cleanup.defer(repeatEvery(clock, SWEEP_MS, sweep));
+  const hostProblems = (): string[] =>
+    [...new Set([follower.problem, bridgeProblem()])].flatMap((one) => one ?? []);
+  host.proxy.addStatus({
+    dockerProblems: () => [
+      ...hostProblems().map((description) => ({ container: "", description, isBlocking: true })),
+      ...containers.problems(),
+    ],
+  });
+  await cleanup.waitFor(follower.start().then(read.resolve));
+  return { host, proxies, containers, hostProblems };
+}
+
+function hostConfig(config: DockerConfig): ApplicationConfig {
+  return { ...config, id: config.id || defaultAgentId("docker"), admin: "127.0.0.1:0" };
+}
