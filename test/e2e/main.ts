@@ -20,6 +20,7 @@ import { runDeployTest } from "./deploy/deploy.ts";
 import { runDrainTest } from "./deploy/drain.ts";
 import { runControlPlaneOutage } from "./deploy/headless.ts";
 import { runKillTest } from "./deploy/kill.ts";
+import { runDockerTest } from "./docker/docker.ts";
 import { runGrpcurlDocsTest } from "./docs/grpcurl.ts";
 import { runEdgeTest } from "./edge/edge.ts";
 import { runFailoverTest } from "./failover/failover.ts";
@@ -53,6 +54,7 @@ const RUNS: Readonly<
   Record<string, (scale: RunScale, say: (line: string) => void) => Promise<RunOutcome>>
 > = {
   deploy: runDeployTest,
+  docker: (_, say) => runDockerTest(say),
   kill: runKillTest,
   headless: runControlPlaneOutage,
   library: runLibraryScenario,

@@ -1,0 +1,5 @@
+kind: Route
+name: edge
+spec:
+  rules:
+    - backends: [{ service: web }]

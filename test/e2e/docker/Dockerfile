@@ -1,0 +1,6 @@
+ARG NODE_IMAGE=node:24-alpine
+FROM ${NODE_IMAGE}
+COPY application.mjs /
+ARG VERSION
+ENV VERSION=${VERSION}
+ENTRYPOINT ["node", "/application.mjs"]
