@@ -24,6 +24,7 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   "balancing-real": async (options) => (await import("./balancing/real.ts")).balancingReal(options),
   cli: async (options) => (await import("./cli/cli.ts")).cli(options),
   cost: async (options) => (await import("./cost/cost.ts")).cost(options),
+  docker: async (options) => (await import("./docker/docker.ts")).docker(options),
   gateway: async (options) => (await import("./gateway/gateway.ts")).gateway(options),
   kubernetes: async (options) => (await import("./kubernetes/kubernetes.ts")).kubernetes(options),
   library: async (options) => (await import("./library/library.ts")).library(options),

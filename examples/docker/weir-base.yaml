@@ -10,12 +10,14 @@ services:
     healthcheck: { interval: 30s, start_period: 60s }
   agent:
     extends: weir
-    command: agent --docker 10.87.0.0/16
+    # Pooled database connections never close, so a stopping agent waits for the whole close timeout.
+    command: agent --docker 10.87.0.0/16 --close-timeout 3s
     user: root
     cap_add: [NET_ADMIN]
     volumes: ["${DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock", "agent:/var/lib/weir"]
   gateway:
     extends: weir
     command: gateway --route edge --http 0.0.0.0:8000 --admin 127.0.0.1:15100
-    healthcheck: { disable: true }
+    healthcheck:
+      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:15100/healthz"]
     volumes: ["gateway:/var/lib/weir"]

@@ -21,7 +21,8 @@ function grpcFrame(message) {
 
 /** Serves HTTP, gRPC and a TCP echo. The path of an HTTP request is its duration in milliseconds. */
 function serve(service) {
-  const answer = (body, headers) => JSON.stringify({ service, version, body, host: hostname(), caller: headers["x-weir-caller"] });
+  const answer = (body, headers) =>
+    JSON.stringify({ service, version, body, host: hostname(), caller: headers["x-weir-caller"] });
   const serveHttp = async (request, response) => {
     const body = await text(request);
     if (body === "slow") print("a slow request has arrived");
@@ -31,7 +32,9 @@ function serve(service) {
   const serveGrpc = async (request, response) => {
     const body = (await buffer(request)).subarray(5).toString();
     await delay(200);
-    response.writeHead(200, { "content-type": "application/grpc" }).addTrailers({ "grpc-status": "0" });
+    response
+      .writeHead(200, { "content-type": "application/grpc" })
+      .addTrailers({ "grpc-status": "0" });
     response.end(grpcFrame(answer(body, request.headers)));
   };
   http2.createServer((...exchange) => void serveGrpc(...exchange).catch(ignore)).listen(9090);
@@ -40,18 +43,29 @@ function serve(service) {
 }
 
 async function post(target, body) {
-  const [response] = await once(http.request(`http://${target}`, { method: "POST", agent }).end(body), "response");
+  const [response] = await once(
+    http.request(`http://${target}`, { method: "POST", agent }).end(body),
+    "response",
+  );
   const { localPort } = response.socket;
-  if (response.statusCode !== 200) throw new Error(`${response.statusCode} ${await text(response)}`);
+  if (response.statusCode !== 200)
+    throw new Error(`${response.statusCode} ${await text(response)}`);
   return { ...(await json(response)), localPort };
 }
 
 async function callGrpc(session, body) {
-  const stream = session.request({ ":method": "POST", ":path": "/shop.Orders/Place", "content-type": "application/grpc", te: "trailers" });
+  const stream = session.request({
+    ":method": "POST",
+    ":path": "/shop.Orders/Place",
+    "content-type": "application/grpc",
+    te: "trailers",
+  });
   const fields = {};
-  for (const event of ["response", "trailers"]) stream.on(event, (more) => Object.assign(fields, more));
+  for (const event of ["response", "trailers"])
+    stream.on(event, (more) => Object.assign(fields, more));
   const frame = await buffer(stream.end(grpcFrame(body)));
-  if (fields["grpc-status"] !== "0") throw new Error(`gRPC ${fields["grpc-status"]} ${fields["grpc-message"]}`);
+  if (fields["grpc-status"] !== "0")
+    throw new Error(`gRPC ${fields["grpc-status"]} ${fields["grpc-message"]}`);
   return JSON.parse(frame.subarray(5));
 }
 
@@ -65,10 +79,15 @@ async function load(caller, httpTarget, grpcTarget, tcpTarget) {
   const totals = { requests: 0, failed: 0, wrong: 0, slowestMs: 0, version: "", problems: [] };
   const note = (kind, problem) => {
     totals[kind]++;
-    if (totals.problems.length < 5) totals.problems.push(`${new Date().toISOString()} ${caller}: ${problem}`);
+    if (totals.problems.length < 5)
+      totals.problems.push(`${new Date().toISOString()} ${caller}: ${problem}`);
   };
-  const session = http2.connect(`http://${grpcTarget}`).on("error", (error) => note("failed", error));
-  const tcp = connectTcp(tcpTarget).on("error", ignore).on("close", () => note("failed", "the TCP connection closed"));
+  const session = http2
+    .connect(`http://${grpcTarget}`)
+    .on("error", (error) => note("failed", error));
+  const tcp = connectTcp(tcpTarget)
+    .on("error", ignore)
+    .on("close", () => note("failed", "the TCP connection closed"));
   const pending = new Map();
   const send = async (call) => {
     const body = `order ${++totals.requests}`;
@@ -76,7 +95,8 @@ async function load(caller, httpTarget, grpcTarget, tcpTarget) {
     try {
       const got = await call(body);
       totals.version = got.version;
-      if (got.body !== body || got.service !== "orders" || !got.caller?.endsWith(`/${caller}`)) note("wrong", JSON.stringify(got));
+      if (got.body !== body || got.service !== "orders" || !got.caller?.endsWith(`/${caller}`))
+        note("wrong", JSON.stringify(got));
     } catch (error) {
       note("failed", error);
     }
@@ -94,7 +114,10 @@ async function load(caller, httpTarget, grpcTarget, tcpTarget) {
     void send((body) => callGrpc(session, body));
     expected += totals.requests;
     tcp.write(String(totals.requests));
-    print({ ...totals, settledUntilMs: Math.min(tcp.destroyed ? Date.now() : echoedAtMs, ...pending.values()) });
+    print({
+      ...totals,
+      settledUntilMs: Math.min(tcp.destroyed ? Date.now() : echoedAtMs, ...pending.values()),
+    });
     await delay(100);
   }
 }
@@ -103,7 +126,9 @@ const CLIENTS = {
   post,
   resolve: (name) => lookup(name),
   async greet(target) {
-    const [service] = await once(connectTcp(target), "data", { signal: AbortSignal.timeout(3_000) });
+    const [service] = await once(connectTcp(target), "data", {
+      signal: AbortSignal.timeout(3_000),
+    });
     return { service };
   },
   async spread(target) {

@@ -4,7 +4,12 @@ import { errorMessage } from "../../../src/shared/core/mesh-error.ts";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { Fixture } from "../../support/harness/fixture.ts";
 import { buildRunOutcome, type RunOutcome } from "../harness/scale.ts";
-import { checkAgentRestart, deploy, GUARANTEES_UNDER_LOAD, waitForInstances } from "./guarantees.ts";
+import {
+  checkAgentRestart,
+  deploy,
+  GUARANTEES_UNDER_LOAD,
+  waitForInstances,
+} from "./guarantees.ts";
 import { CONTROL_PLANE, type Hosts, prepareHosts } from "./hosts.ts";
 import { Load } from "./load.ts";
 
@@ -18,7 +23,11 @@ export async function runDockerTest(say: Say): Promise<RunOutcome> {
   const run = async (): Promise<RunOutcome> => {
     say("building the images");
     const hosts = await prepareHosts();
-    fixture.defer(() => hosts.example.run("docker compose down -t 0; docker compose -f weir.yaml down --volumes; docker network rm -f weir-mesh"));
+    fixture.defer(() =>
+      hosts.example.run(
+        "docker compose down -t 0; docker compose -f weir.yaml down --volumes; docker network rm -f weir-mesh",
+      ),
+    );
     fixture.defer(() => hosts.docker.run("docker compose down -t 0 --remove-orphans"));
     let outcome: RunOutcome | undefined;
     try {
@@ -26,7 +35,8 @@ export async function runDockerTest(say: Say): Promise<RunOutcome> {
       outcome = await checkGuarantees(hosts, say);
       return outcome;
     } finally {
-      if (outcome?.shortfalls.length !== 0) say(await hosts.example.run("docker compose -f weir.yaml logs --tail 40"));
+      if (outcome?.shortfalls.length !== 0)
+        say(await hosts.example.run("docker compose -f weir.yaml logs --tail 40"));
     }
   };
   return await fixture.enter(run).finally(() => fixture.close());
@@ -38,18 +48,32 @@ async function followPage({ example, second }: Hosts, say: Say): Promise<void> {
   assert.match(await example.run(`${page.get("one-host")}`), /web called orders on/);
   say(await example.run("docker compose -f weir.yaml exec -T server weir check"));
   await example.run(`${page.get("uninstall")}`);
-  assert.doesNotMatch(await example.run("nft list tables; ip route show table all"), /weir_docker|weir0/);
+  assert.doesNotMatch(
+    await example.run("nft list tables; ip route show table all"),
+    /weir_docker|weir0/,
+  );
 
   say("the page: secured hosts");
   await second.run("weir init --state-dir server --identity operator");
-  await second.start(`unset WEIR_IDENTITY; exec weir server --state-dir server --require-ca --listen 0.0.0.0:7400 --advertise ${CONTROL_PLANE}`).line(/gRPC API/);
-  assert.match(await example.run(`${page.get("tokens")}${page.get("secured-host")}`), /web called orders on/);
+  await second
+    .start(
+      `unset WEIR_IDENTITY; exec weir server --state-dir server --require-ca --listen 0.0.0.0:7400 --advertise ${CONTROL_PLANE}`,
+    )
+    .line(/gRPC API/);
+  assert.match(
+    await example.run(`${page.get("tokens")}${page.get("secured-host")}`),
+    /web called orders on/,
+  );
   await example.run("docker compose down");
 }
 
 async function checkGuarantees(hosts: Hosts, say: Say): Promise<RunOutcome> {
-  const services = ["web", "orders", "reports", "db", "archive", "job"].map((name) => `--service ${name}`).join(" ");
-  await hosts.example.run(`AGENT_TOKEN=$(weir token create ${services}) docker compose -f weir-secure.yaml up --wait agent`);
+  const services = ["web", "orders", "reports", "db", "archive", "job"]
+    .map((name) => `--service ${name}`)
+    .join(" ");
+  await hosts.example.run(
+    `AGENT_TOKEN=$(weir token create ${services}) docker compose -f weir-secure.yaml up --wait agent`,
+  );
   await hosts.docker.run("docker compose up -d");
   for (const service of ["orders", "db"]) await waitForInstances(hosts, service);
   const load = new Load(hosts);
@@ -66,7 +90,11 @@ async function checkGuarantees(hosts: Hosts, say: Say): Promise<RunOutcome> {
       const before = await load.totals();
       await guarantee(hosts, load);
       const after = await load.totals();
-      assert.equal(after.failed + after.wrong, before.failed + before.wrong, after.problems.join("\n"));
+      assert.equal(
+        after.failed + after.wrong,
+        before.failed + before.wrong,
+        after.problems.join("\n"),
+      );
     });
 
   for (let number = 1; number <= DEPLOYS; number++) {
@@ -77,9 +105,24 @@ async function checkGuarantees(hosts: Hosts, say: Say): Promise<RunOutcome> {
   // The totals end here, because the containers' calls fail while their agent is down.
   const { requests, failed, wrong, slowestMs, problems } = await load.totals();
   let restartMs = 0;
-  await check("a restarted agent matches Docker within 5 s, and keeps the service addresses", async () => {
-    restartMs = await checkAgentRestart(hosts);
-    assert.ok(restartMs <= MAX_RESTART_MS, `it took ${restartMs} ms`);
-  });
-  return buildRunOutcome("docker", { guarantees, deploys: DEPLOYS, requests, failed, wrong, slowest_ms: slowestMs, restart_ms: restartMs }, [...shortfalls, ...problems]);
+  await check(
+    "a restarted agent matches Docker within 5 s, and keeps the service addresses",
+    async () => {
+      restartMs = await checkAgentRestart(hosts);
+      assert.ok(restartMs <= MAX_RESTART_MS, `it took ${restartMs} ms`);
+    },
+  );
+  return buildRunOutcome(
+    "docker",
+    {
+      guarantees,
+      deploys: DEPLOYS,
+      requests,
+      failed,
+      wrong,
+      slowest_ms: slowestMs,
+      restart_ms: restartMs,
+    },
+    [...shortfalls, ...problems],
+  );
 }

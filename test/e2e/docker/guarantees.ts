@@ -30,11 +30,16 @@ export const GUARANTEES_UNDER_LOAD: Readonly<Record<string, Guarantee>> = {
     }
   },
 
-  async "a stop completes the requests in flight, and loses none while another instance remains"(hosts) {
+  async "a stop completes the requests in flight, and loses none while another instance remains"(
+    hosts,
+  ) {
     const { answer } = await startSlowRequest(hosts, 4_000);
     await hosts.docker.run("docker compose stop reports");
     assert.equal((await answer).service, "reports");
-    assert.equal(await hosts.docker.run("docker inspect -f '{{.State.ExitCode}}' weir-e2e-reports-1"), "0");
+    assert.equal(
+      await hosts.docker.run("docker inspect -f '{{.State.ExitCode}}' weir-e2e-reports-1"),
+      "0",
+    );
     await deploy(hosts, 3);
     await hosts.docker.run("docker stop $(docker compose ps -q orders | head -1)");
   },
@@ -44,32 +49,58 @@ export const GUARANTEES_UNDER_LOAD: Readonly<Record<string, Guarantee>> = {
     await hosts.docker.run("docker kill --signal CONT weir-e2e-reports-1");
     const others = hosts.docker.run(`docker stop $(docker compose ps -q orders | head -1)
       docker stop $(docker compose run -d --rm reports)`);
-    assert.equal(await Promise.race([others.then(() => "others"), answer.then(() => "slow")]), "others");
+    assert.equal(
+      await Promise.race([others.then(() => "others"), answer.then(() => "slow")]),
+      "others",
+    );
     assert.equal((await answer).service, "reports");
   },
 
-  async "a container's first call carries its identity, and an unlabelled container has none"(hosts) {
-    const runOnce = async (args: string): Promise<Answer> => JSON.parse(await hosts.docker.run(`docker compose run --rm -T ${args}`));
+  async "a container's first call carries its identity, and an unlabelled container has none"(
+    hosts,
+  ) {
+    const runOnce = async (args: string): Promise<Answer> =>
+      JSON.parse(await hosts.docker.run(`docker compose run --rm -T ${args}`));
     const { address } = await call(hosts, "resolve orders");
     // Docker gives each of these containers the address of the previous one.
-    for (const [service, target] of [["job", "orders"], ["web", address], ["job", "orders.weir"]]) {
-      const { caller, error } = await runOnce(`-l weir.mesh/service=${service} unlabelled post ${target}:8080/0`);
+    for (const [service, target] of [
+      ["job", "orders"],
+      ["web", address],
+      ["job", "orders.weir"],
+    ]) {
+      const { caller, error } = await runOnce(
+        `-l weir.mesh/service=${service} unlabelled post ${target}:8080/0`,
+      );
       assert.equal(caller ?? error, `spiffe://weir/ns/default/svc/${service}`);
     }
-    assert.match((await runOnce(`unlabelled post ${address}:8080/0`)).error ?? "", /ECONNRESET|EPIPE/);
+    assert.match(
+      (await runOnce(`unlabelled post ${address}:8080/0`)).error ?? "",
+      /ECONNRESET|EPIPE/,
+    );
   },
 
   async "a forbidden caller gets 403, and direct connections fail"(hosts) {
-    await hosts.second.run("echo '{ kind: Access, name: orders, spec: { allow: [{ callers: [web, remote] }] } }' | weir apply -f -");
-    await waitUntil(async () => assert.match((await call(hosts, "post orders:8080/0", "db")).error ?? "", /^403/), RARELY);
-    const address = await hosts.docker.run("docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' weir-e2e-db-1");
+    await hosts.second.run(
+      "echo '{ kind: Access, name: orders, spec: { allow: [{ callers: [web, remote] }] } }' | weir apply -f -",
+    );
+    await waitUntil(
+      async () => assert.match((await call(hosts, "post orders:8080/0", "db")).error ?? "", /^403/),
+      RARELY,
+    );
+    const address = await hosts.docker.run(
+      "docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' weir-e2e-db-1",
+    );
     assert.match(await hosts.docker.run(`node application.mjs greet ${address}:5432`), /"db"/);
     assert.match((await call(hosts, `greet ${address}:5432`)).error ?? "", /aborted/);
   },
 
   async "two TCP services use port 5432 while the host publishes it"(hosts) {
-    for (const service of ["db", "archive"]) assert.deepEqual(await call(hosts, `greet ${service}:5432`), { service });
-    assert.match(await hosts.docker.run("node application.mjs greet 127.0.0.1:5432"), /"published"/);
+    for (const service of ["db", "archive"])
+      assert.deepEqual(await call(hosts, `greet ${service}:5432`), { service });
+    assert.match(
+      await hosts.docker.run("node application.mjs greet 127.0.0.1:5432"),
+      /"published"/,
+    );
   },
 };
 
@@ -77,7 +108,9 @@ export const GUARANTEES_UNDER_LOAD: Readonly<Record<string, Guarantee>> = {
 export async function checkAgentRestart(hosts: Hosts): Promise<number> {
   const { docker } = hosts;
   const { address } = await call(hosts, "resolve orders");
-  await docker.run(`docker kill ${AGENT}; docker rm -f $(docker compose ps -aq orders); docker compose up -d --scale orders=2 orders`);
+  await docker.run(
+    `docker kill ${AGENT}; docker rm -f $(docker compose ps -aq orders); docker compose up -d --scale orders=2 orders`,
+  );
   const expected = await runningIds(hosts, "orders");
   await docker.run(`docker start ${AGENT}`);
   const startMs = Date.now();
@@ -90,29 +123,54 @@ export async function checkAgentRestart(hosts: Hosts): Promise<number> {
 }
 
 export async function deploy(hosts: Hosts, replicas: number, version = 0): Promise<void> {
-  await hosts.docker.run(`VERSION=${version} docker compose up -d --scale orders=${replicas} orders`);
+  await hosts.docker.run(
+    `VERSION=${version} docker compose up -d --scale orders=${replicas} orders`,
+  );
   await waitForInstances(hosts, "orders");
 }
 
 /** Waits until the healthy instances of a service are exactly its running containers. */
-export async function waitForInstances(hosts: Hosts, service: string, ids?: readonly string[]): Promise<void> {
+export async function waitForInstances(
+  hosts: Hosts,
+  service: string,
+  ids?: readonly string[],
+): Promise<void> {
   const expected = ids ?? (await runningIds(hosts, service));
   await waitUntil(async () => {
-    const { endpoints }: { endpoints: { id: string; state: string }[] } = JSON.parse(await hosts.second.run(`weir endpoints ${service} -o json`));
-    assert.deepEqual(endpoints.filter(({ state }) => state === "healthy").map(({ id }) => id).sort(), expected);
+    const { endpoints }: { endpoints: { id: string; state: string }[] } = JSON.parse(
+      await hosts.second.run(`weir endpoints ${service} -o json`),
+    );
+    assert.deepEqual(
+      endpoints
+        .filter(({ state }) => state === "healthy")
+        .map(({ id }) => id)
+        .sort(),
+      expected,
+    );
   }, RARELY);
 }
 
 async function runningIds({ docker }: Hosts, service: string): Promise<string[]> {
-  return (await docker.run(`docker ps -f label=weir.mesh/service=${service} --format '{{.Names}}@{{.ID}}'`)).split("\n").sort();
+  return (
+    await docker.run(
+      `docker ps -f label=weir.mesh/service=${service} --format '{{.Names}}@{{.ID}}'`,
+    )
+  )
+    .split("\n")
+    .sort();
 }
 
 async function call({ docker }: Hosts, args: string, caller = "web"): Promise<Answer> {
-  return JSON.parse(await docker.run(`docker exec weir-e2e-${caller}-1 node /application.mjs ${args}`));
+  return JSON.parse(
+    await docker.run(`docker exec weir-e2e-${caller}-1 node /application.mjs ${args}`),
+  );
 }
 
 /** Resolves when the request has arrived at a new container of `reports`. */
-async function startSlowRequest(hosts: Hosts, durationMs: number): Promise<{ answer: Promise<Answer> }> {
+async function startSlowRequest(
+  hosts: Hosts,
+  durationMs: number,
+): Promise<{ answer: Promise<Answer> }> {
   await hosts.docker.run("docker compose up -d --force-recreate reports");
   await waitForInstances(hosts, "reports");
   const answer = call(hosts, `post reports:8080/${durationMs} slow`);

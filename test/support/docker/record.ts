@@ -17,10 +17,12 @@ const OMITTED = /^(.+Paths?|GraphDriver|SandboxKey|Env)$/;
 
 const [, socketPath = ""] = /^unix:\/\/(.+)$/.exec(process.env["DOCKER_HOST"] ?? "") ?? [];
 const subnet = parseBridgeSubnet("10.87.0.0/16");
-if (socketPath === "" || subnet === undefined) throw new Error("set DOCKER_HOST to a unix:// socket");
+if (socketPath === "" || subnet === undefined)
+  throw new Error("set DOCKER_HOST to a unix:// socket");
 
 const docker = (line: string): Buffer => execFileSync("sh", ["-c", `docker ${line}`]);
-const get = (path: string): Promise<HttpResponse> => sendHttpRequest(`http://docker${path}`, { socketPath, timeoutMs: 60_000, maxBodyBytes: 2 ** 24 });
+const get = (path: string): Promise<HttpResponse> =>
+  sendHttpRequest(`http://docker${path}`, { socketPath, timeoutMs: 60_000, maxBodyBytes: 2 ** 24 });
 const read = async (path: string) => JSON.parse((await get(path)).body.toString());
 const inspect = () => read(`/containers/${NAME}/json`);
 const steps: Record<string, unknown> = {};
@@ -28,10 +30,15 @@ const steps: Record<string, unknown> = {};
 async function step(name: string, command: string, health?: string): Promise<void> {
   const since = (Date.now() / 1_000).toFixed(3);
   docker(command);
-  if (health !== undefined) await waitUntil(health, async () => (await inspect()).State.Health.Status === health);
+  if (health !== undefined)
+    await waitUntil(health, async () => (await inspect()).State.Health.Status === health);
   const inspection = await inspect();
   const { body } = await get(`/events?since=${since}&until=${(Date.now() / 1_000).toFixed(3)}`);
-  const events = body.toString().split("\n").filter((line) => line !== "" && !line.includes('"exec_')).map((line) => JSON.parse(line));
+  const events = body
+    .toString()
+    .split("\n")
+    .filter((line) => line !== "" && !line.includes('"exec_'))
+    .map((line) => JSON.parse(line));
   steps[name] = { events, inspection };
 }
 
@@ -39,8 +46,12 @@ const engine = new DockerEngine(socketPath);
 await engine.negotiate();
 await engine.ensureNetwork(subnet);
 try {
-  const health = "--health-cmd 'test -e /tmp/up' --health-interval 1s --health-retries 1 --health-start-period 60s";
-  await step("create", `create --name ${NAME} --init --network ${NETWORK_NAME} --dns ${subnet.gateway} --cap-drop NET_RAW --stop-signal SIGCONT --stop-timeout 60 ${health} ${IMAGE} sleep 600`);
+  const health =
+    "--health-cmd 'test -e /tmp/up' --health-interval 1s --health-retries 1 --health-start-period 60s";
+  await step(
+    "create",
+    `create --name ${NAME} --init --network ${NETWORK_NAME} --dns ${subnet.gateway} --cap-drop NET_RAW --stop-signal SIGCONT --stop-timeout 60 ${health} ${IMAGE} sleep 600`,
+  );
   await step("start", `start ${NAME}`);
   await step("healthy", `exec ${NAME} touch /tmp/up`, "healthy");
   const [summary] = await read(`/containers/json?filters=${JSON.stringify({ name: [NAME] })}`);
@@ -51,8 +62,17 @@ try {
   await step("exit", `stop --signal TERM ${NAME}`);
   await step("remove", `rm ${NAME}`);
   const { headers } = await get("/_ping");
-  const recording = { ping: { server: headers["server"], "api-version": headers["api-version"] }, network: await read(`/networks/${NETWORK_NAME}`), image: await read(`/images/${summary.ImageID}/json`), summary, steps };
-  writeFileSync(new URL("recording.json", import.meta.url), `${JSON.stringify(recording, (key, value) => (OMITTED.test(key) ? undefined : value), 2)}\n`);
+  const recording = {
+    ping: { server: headers["server"], "api-version": headers["api-version"] },
+    network: await read(`/networks/${NETWORK_NAME}`),
+    image: await read(`/images/${summary.ImageID}/json`),
+    summary,
+    steps,
+  };
+  writeFileSync(
+    new URL("recording.json", import.meta.url),
+    `${JSON.stringify(recording, (key, value) => (OMITTED.test(key) ? undefined : value), 2)}\n`,
+  );
 } finally {
   docker(`rm -f ${NAME}`);
   docker(`network rm ${NETWORK_NAME}`);

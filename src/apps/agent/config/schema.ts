@@ -165,7 +165,7 @@ export const agentSchema = z.strictObject({
   restartHold: setting(
     boundedDuration({ minMs: 0, maxMs: MAX_RESTART_HOLD_MS }).optional(),
     "<duration> when the last instance of a service shuts down, maximum time for which callers hold new requests until a replacement is healthy",
-    { default: "30s in a systemd service, otherwise 0s", ...RELOADABLE },
+    { default: "30s in a systemd service and with --docker, otherwise 0s", ...RELOADABLE },
   ),
   closeTimeout: setting(
     boundedDuration({ minMs: 0, maxMs: 86_400_000 }).default(20_000),

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { type SettingViolation, settingsError } from "../../../shared/config/parse-settings.ts";
 import { setting } from "../../../shared/config/setting.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
+import { DEFAULT_RESTART_HOLD_MS } from "../../../shared/core/restart-hold.ts";
 import type { SettingsOrigin } from "../application/config.ts";
 import type { AgentSettings } from "../config/schema.ts";
 import {
@@ -48,11 +49,12 @@ const UNSUPPORTED = [
 /** @throws MeshError INVALID_ARGUMENT that lists every problem with its location and its fix */
 export function dockerConfig(
   subnet: string,
-  settings: AgentSettings,
+  given: AgentSettings,
   entries: readonly ProgramEntry[],
   origin: SettingsOrigin,
   hasJoinedInstance: boolean,
 ): DockerConfig {
+  const settings = { ...given, restartHold: given.restartHold ?? DEFAULT_RESTART_HOLD_MS };
   const docker = parseBridgeSubnet(subnet);
   const [, engineSocket] =
     /^unix:\/\/(.+)$/.exec(origin.env["DOCKER_HOST"] || "unix:///var/run/docker.sock") ?? [];
@@ -72,12 +74,8 @@ export function dockerConfig(
     if (origin.placeOf([name]) !== "default") reject("cannot be used with --docker", name);
   if (!["auto", "none"].includes(settings.metrics))
     reject("must be auto or none with --docker, because each service has its own port", "metrics");
-  for (const [i, { listen, port, instances, upstream, tcp, routes }] of entries.entries())
-    if (
-      listen !== undefined ||
-      port !== undefined ||
-      [...instances, ...upstream, ...tcp, ...routes].length > 0
-    )
+  for (const [i, entry] of entries.entries())
+    if (hasOwnPorts(entry))
       reject("takes only service, join, admin and metrics with --docker", "programs", i);
   if (docker === undefined || engineSocket === undefined || violations.length > 0)
     throw settingsError(violations, origin.placeOf);
@@ -91,4 +89,10 @@ export function dockerConfig(
       machine.programs.find(({ program }) => program === service) ??
       defaultProgramConfig(service, settings, origin),
   };
+}
+
+function hasOwnPorts({ listen, port, instances, upstream, tcp, routes }: ProgramEntry): boolean {
+  return (
+    (listen ?? port) !== undefined || [...instances, ...upstream, ...tcp, ...routes].length > 0
+  );
 }

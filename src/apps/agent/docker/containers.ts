@@ -11,6 +11,9 @@ const UNKNOWN_ADDRESS_MS = 2_000;
 /** Limits the sockets that unknown addresses can hold open. */
 const MAX_WAITING = 1_000;
 
+/** Pooled connections do not end by themselves, so a longer drain would only prolong a restart of the agent. */
+const TCP_SHUTDOWN_DRAIN_MS = 1_000;
+
 /** The containers that are on the bridge or have Weir labels. */
 export class Containers {
   readonly #deps: ContainerDependencies;
@@ -34,7 +37,7 @@ export class Containers {
       (!container.isOnBridge && Object.keys(container.labels).length === 0)
     ) {
       this.#byId.delete(id);
-      void known?.leave({ ...known.container, state: "exited", address: "" });
+      void known?.leave(0, { ...known.container, state: "exited", address: "" });
       return;
     }
     if (known === undefined && this.#isLeaving) return;
@@ -93,6 +96,13 @@ export class Containers {
   /** Drains and deregisters all containers, which can still make calls. */
   async leave(): Promise<void> {
     this.#isLeaving = true;
-    await Promise.all(Array.from(this.#byId.values(), (managed) => managed.leave()));
+    const all = [...this.#byId.values()];
+    const isTcp = ({ membership }: ManagedContainer): boolean =>
+      membership?.local?.instance.ports.some(({ protocol }) => protocol === "tcp") === true;
+    // Databases and brokers leave last, because the requests that are being drained still need them.
+    await Promise.all(
+      all.filter((one) => !isTcp(one)).map((one) => one.leave(this.#deps.config().drainDeadline)),
+    );
+    await Promise.all(all.filter(isTcp).map((one) => one.leave(TCP_SHUTDOWN_DRAIN_MS)));
   }
 }

@@ -180,7 +180,13 @@ function readInstance(
     { ...local.probe, ...(fields.probe === undefined && DEFAULT_PROBE_PACE) },
     container,
   );
-  return { ...local, inbound, probe, programHost: container.address, isPortClosed: true };
+  return {
+    ...local,
+    inbound,
+    probe,
+    programHost: container.address,
+    isPortClosed: true,
+  };
 }
 
 function parseInstanceLabel(text: string): z.infer<typeof instanceLabelSchema> {

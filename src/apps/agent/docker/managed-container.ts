@@ -44,6 +44,7 @@ export class ManagedContainer {
   #registration: Registration | undefined;
   #labelProblem: string | undefined;
   #isLeaving = false;
+  #maxDrainMs = Number.POSITIVE_INFINITY;
   /** Identifies the stop for which the agent has sent the application's stop signal. */
   #signalledStopMs: number | undefined;
   #signalling: Promise<void> | undefined;
@@ -80,7 +81,8 @@ export class ManagedContainer {
   }
 
   /** Drains and deregisters the container for good, because the container or the agent is going away. */
-  async leave(container: Container = this.container): Promise<void> {
+  async leave(maxDrainMs: number, container: Container = this.container): Promise<void> {
+    this.#maxDrainMs = maxDrainMs;
     this.#isLeaving = true;
     await this.update(container);
     await this.#signalling;
@@ -114,7 +116,11 @@ export class ManagedContainer {
     const known = this.#registration;
     if (known && (known.exited.signal.aborted || known.local.key !== this.#wanted()?.key)) {
       const drainMs = (this.#stop()?.drainUntilMs ?? Number.POSITIVE_INFINITY) - clock.wallMs();
-      await known.proxy.withdraw(known.local.key, drainMs, known.exited.signal);
+      await known.proxy.withdraw(
+        known.local.key,
+        Math.min(drainMs, this.#maxDrainMs),
+        known.exited.signal,
+      );
       this.#registration = undefined;
     }
     this.#sendOwedSignal();

@@ -20,7 +20,7 @@ import type { AddressFile } from "./io/address-file.ts";
 import type { HostNetwork } from "./io/host-network.ts";
 
 /** Listeners avoid the service's own port numbers, which Docker binds on all addresses if the host publishes them. */
-const FIRST_LISTEN_PORT = 15_060;
+export const FIRST_LISTEN_PORT = 15_060;
 
 /** Limits the listeners of a service whose instances all have different port numbers. */
 const MAX_LISTENERS = 32;

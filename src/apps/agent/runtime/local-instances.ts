@@ -178,7 +178,9 @@ export class LocalInstances {
     if (served === undefined) return;
     this.#current.delete(key);
     served.review.stop();
-    const drain = exited.aborted ? undefined : this.#drain(served.configured, drainMs);
+    const drain = exited.aborted
+      ? undefined
+      : this.#drain(served.configured, drainMs, this.#config().restartHold ?? 0);
     await Promise.race([
       drain,
       new Promise((resolve) => exited.addEventListener("abort", resolve)),

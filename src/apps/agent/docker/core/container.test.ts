@@ -1,0 +1,50 @@
+import { expect, test } from "vitest";
+import { aContainer } from "../../../../../test/support/docker/recorded-container.ts";
+import { type Container, findStop } from "./container.ts";
+import { memberWarnings, spoofingWarnings } from "./container-warnings.ts";
+
+test.each<[string, Partial<Container>, number[], number | "none" | "no stop"]>([
+  ["SIGCONT is followed by the image's signal", { imageStopSignal: 3 }, [18], 3],
+  ["the image's signal is sent only once", {}, [18, 15], "none"],
+  ["an ordinary stop signal needs no further signal", { stopSignal: 2 }, [2], "none"],
+  ["SIGKILL needs no further signal", {}, [9], "none"],
+  ["SIGHUP is no stop", {}, [1], "no stop"],
+  ["SIGCONT is no stop unless it is the stop signal", { stopSignal: 15 }, [18], "no stop"],
+  ["a signal to the previous process is no stop", { startedAtMs: 2_000 }, [18], "no stop"],
+  [
+    "a container that outlives its grace period is not stopping",
+    { graceMs: 1_000 },
+    [15],
+    "no stop",
+  ],
+])("%s", (_, changes, signals, owed) => {
+  const stop = findStop(
+    aContainer({ startedAtMs: 0, ...changes }),
+    signals.map((signal) => ({ signal, atMs: 1_000 })),
+    10_000,
+  );
+  expect(stop).toEqual(
+    owed === "no stop"
+      ? undefined
+      : { drainUntilMs: 31_000, owedSignal: owed === "none" ? undefined : owed },
+  );
+});
+
+test.each<[Partial<Container>, RegExp]>([
+  [{}, /^$/],
+  [{ droppedCapabilities: ["ALL"] }, /^$/],
+  [{ droppedCapabilities: [] }, /NET_RAW/],
+  [{ addedCapabilities: ["NET_RAW"] }, /NET_RAW/],
+  [{ addedCapabilities: ["ALL"] }, /^it has the capability NET_ADMIN/],
+  [{ isPrivileged: true }, /privileged/],
+  [{ dnsServers: [] }, /set dns: 10.87.0.1/],
+  [{ stopSignal: 15 }, /SIGCONT/],
+  [{ publishedPorts: [80] }, /port 80 is published/],
+])("the warnings about a container with %j match %s", (changes, expected) => {
+  const container = aContainer(changes);
+  const ofMember = memberWarnings(container, [{ name: "main", port: 80, protocol: "http1" }], {
+    gateway: "10.87.0.1",
+    isSecured: true,
+  });
+  expect([...spoofingWarnings(container), ...ofMember].join()).toMatch(expected);
+});

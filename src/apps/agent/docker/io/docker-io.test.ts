@@ -1,0 +1,81 @@
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
+import { FakeEngine, RECORDING_TEXT } from "../../../../../test/support/docker/fake-engine.ts";
+import { aContainer } from "../../../../../test/support/docker/recorded-container.ts";
+import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
+import { type BridgeSubnet, parseBridgeSubnet } from "../core/subnet.ts";
+import { openAddressFile } from "./address-file.ts";
+import { DockerEngine } from "./engine.ts";
+import { HostNetwork } from "./host-network.ts";
+
+const SUBNET = parseBridgeSubnet("10.87.0.0/16") as BridgeSubnet;
+
+async function anEngine(): Promise<[FakeEngine, DockerEngine]> {
+  const fake = new FakeEngine(join(scratchFolder(), "docker.sock"), "10.87");
+  await fake.start();
+  onTestFinished(() => fake.stop());
+  return [fake, new DockerEngine(fake.socketPath)];
+}
+
+test("the client uses the newest API version that both sides know", async () => {
+  const [fake, engine] = await anEngine();
+  for (const [offered, used] of [
+    ["1.41", "1.41"],
+    ["1.100", "1.56"],
+  ] as const) {
+    fake.apiVersion = offered;
+    await engine.negotiate();
+    await engine.list();
+    expect(fake.paths.at(-1)).toBe(`/v${used}/containers/json`);
+  }
+  fake.apiVersion = "1.40";
+  await expect(engine.negotiate()).rejects.toThrow("Docker 20.10");
+});
+
+test("the client creates the recorded network, and rejects a network with other settings", async () => {
+  const [fake, engine] = await anEngine();
+  await engine.negotiate();
+  await engine.ensureNetwork(SUBNET);
+  expect(JSON.parse(RECORDING_TEXT).network).toMatchObject(fake.createdNetwork as object);
+  await engine.ensureNetwork(SUBNET);
+  await expect(engine.ensureNetwork({ ...SUBNET, cidr: "10.88.0.0/16" })).rejects.toThrow(
+    "has Subnet 10.87.0.0/16",
+  );
+});
+
+test.each([
+  ["quit", 3],
+  ["18", 18],
+  ["SIGRTMIN+3", 37],
+  [null, 15],
+])("the stop signal %s has the number %i", (StopSignal, number) => {
+  expect(aContainer({}, { StopSignal }).stopSignal).toBe(number);
+});
+
+test("the rules are installed again only after they were removed", async () => {
+  let [installs, isPresent] = [0, false];
+  const network = new HostNetwork(SUBNET, async (_, [verb]) => {
+    if (verb === "list" && !isPresent) throw new Error("no such chain");
+    if (verb === "--file") [installs, isPresent] = [installs + 1, true];
+  });
+  await network.ensure();
+  await network.ensure();
+  isPresent = false;
+  await network.ensure();
+  expect([installs, isPresent]).toEqual([2, true]);
+});
+
+test("saved addresses apply only to their subnet, a damaged file is set aside, and a later format is rejected", async () => {
+  const path = scratchFolder();
+  const open = (subnet = SUBNET.cidr) =>
+    openAddressFile({ path, mayWrite: () => true }, subnet, quietLog);
+  const addresses = { "default/orders": "10.87.128.7" };
+  await open().save(addresses);
+  expect([open().saved, open("10.88.0.0/16").saved]).toEqual([addresses, {}]);
+  writeFileSync(join(path, "docker-addresses"), "weir-docker-addresses 1 cut");
+  expect([open().saved, readdirSync(path)]).toEqual([{}, ["docker-addresses.corrupt-1"]]);
+  writeFileSync(join(path, "docker-addresses"), "weir-docker-addresses 2 ");
+  expect(open).toThrow(/move the file away/);
+});

@@ -1,0 +1,57 @@
+import { expect, test } from "vitest";
+import { aContainer } from "../../../../test/support/docker/recorded-container.ts";
+import { NO_LOCALITY } from "../../../shared/core/instance.ts";
+import type { Container } from "./core/container.ts";
+import { type Membership, readMembership } from "./labels.ts";
+
+function read(
+  labels: Container["labels"],
+  changes: Partial<Container> = {},
+): Membership | undefined {
+  return readMembership(
+    aContainer({ labels: { service: "orders", ...labels }, exposedPorts: [80], ...changes }),
+    { namespace: "shop", locality: NO_LOCALITY },
+  );
+}
+
+test("labels select the ports and the instance's fields", () => {
+  expect(read({ port: "none" })).toEqual({ service: "shop/orders", local: undefined });
+  expect(read({})?.local?.instance.ports).toEqual([{ name: "main", port: 80, protocol: "http1" }]);
+  expect(
+    read({
+      port: "81, 82",
+      protocol: "http2, tcp",
+      instance: "{ weight: 5, probe: { http: /up } }",
+    })?.local,
+  ).toMatchObject({
+    instance: {
+      weight: 5,
+      ports: [
+        { port: 81, protocol: "http2" },
+        { port: 82, protocol: "tcp" },
+      ],
+    },
+    probe: { target: { host: "10.87.0.2", port: 81, path: "/up" } },
+  });
+});
+
+test.each<[Container["labels"], Partial<Container>, RegExp]>([
+  [{ ports: "80" }, {}, /ports is unknown; did you mean weir.mesh\/port/],
+  [{}, { labels: { port: "80" } }, /service is missing/],
+  [{ service: "My_Shop" }, {}, /service is "My_Shop"/],
+  [{ port: "80:80" }, {}, /port is "80:80"/],
+  [{ port: "80,80" }, {}, /distinct/],
+  [{}, { exposedPorts: [80, 443] }, /port is missing.*80, 443/],
+  [{ protocol: "udp" }, {}, /protocol is "udp"/],
+  [{ protocol: "tcp,tcp" }, {}, /once for each port/],
+  [{ protocol: "tcp" }, { exposedPorts: [] }, /protocol has no effect/],
+  [{ instance: "{ wieght: 1 }" }, {}, /instance is invalid.*wieght/],
+  [{ instance: "{" }, {}, /instance is invalid/],
+  [{ instance: "inbound: none" }, {}, /inbound/],
+  [{ instance: "probe: { none: true }" }, {}, /probe/],
+  [{}, { isOnBridge: false }, /network weir-mesh/],
+  [{}, { imageLabels: { service: "orders" } }, /the image has the same label/],
+  [{}, { imageLabels: undefined }, /recreate the container/],
+])("the labels %j on a container with %j are rejected", (labels, changes, expected) => {
+  expect(() => read(labels, changes)).toThrow(expected);
+});

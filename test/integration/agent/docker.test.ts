@@ -1,0 +1,179 @@
+import type { ServerResponse } from "node:http";
+import { decode, encode } from "dns-packet";
+import { describe, expect, test } from "vitest";
+import { forwardDnsQuery } from "../../../src/apps/agent/docker/io/forward-dns.ts";
+import { postFrom, resolveFrom } from "../../support/docker/container-calls.ts";
+import { aDockerHost } from "../../support/docker/docker-host.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer, registerEndpoint } from "../../support/mesh/mesh.ts";
+import { runWeirCheck } from "../../support/programs/weir-check.ts";
+
+const AS_WEB = "spiffe://weir/ns/default/svc/web";
+const SIGTERM = 15;
+
+const answers = (call: () => Promise<string>, expected: string): Promise<void> =>
+  waitUntil(async () => expect(await call()).toBe(expected));
+
+describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
+  test("resolves names in the caller's namespace, and identifies the caller by its current address", async () => {
+    const { engine, web, run, call, redirected } = await aDockerHost();
+    await run("live", 3);
+    await run("staged", 4, { labels: { service: "staging/orders" } });
+    await answers(() => call(web), `200 live ${AS_WEB}`);
+    await answers(() => call(web, "Orders.staging.weir"), `200 staged ${AS_WEB}`);
+    await expect(resolveFrom(web, "redis.weir")).rejects.toThrow("ENOTFOUND");
+
+    const unlabelled = engine.container("unlabelled", 5, {});
+    unlabelled.play("create", "start");
+    await expect(
+      postFrom(unlabelled, redirected(await resolveFrom(web, "orders.weir"))),
+    ).rejects.toThrow(/ECONNRESET|EPIPE/);
+
+    web.play("exit");
+    const successor = engine.container("successor", 2, { service: "staging/web" });
+    successor.play("create", "start");
+    await answers(() => call(successor), "200 staged spiffe://weir/ns/staging/svc/web");
+  });
+
+  test("selects a port by its number, and serves a call that precedes the caller's start event", async () => {
+    const { engine, run, serve, call, lists, port } = await aDockerHost();
+    const second = await freePort();
+    await serve(
+      await run("a", 3, { labels: { port: `${port},${second}` } }),
+      second,
+      (_, response) => response.end("second"),
+    );
+    await lists("a healthy");
+    const early = engine.container("early", 4, { service: "web" });
+    const first = call(early, "orders.weir", second);
+    early.play("create", "start");
+    expect([await first, await call(early)]).toEqual(["200 second", `200 a ${AS_WEB}`]);
+  });
+
+  test("follows Docker's health, and refuses connections to a TCP service that is down", async () => {
+    const { web, run, call, lists } = await aDockerHost();
+    const container = await run("a", 3, { labels: { protocol: "tcp" } });
+    await lists("a healthy");
+    for (const step of ["unhealthy", "pause"] as const) {
+      container.play(step);
+      await lists("a unhealthy");
+      await waitUntil(() => expect(call(web)).rejects.toThrow("ECONNREFUSED"));
+      container.play("healthy");
+      await answers(() => call(web), "200 a undefined");
+    }
+  });
+
+  test("drains containers independently, and holds requests until a replacement serves", async () => {
+    const { web, run, call, lists } = await aDockerHost();
+    const arrived = Promise.withResolvers<ServerResponse>();
+    const slow = await run("slow", 3, {
+      listener: ({ method }, response) =>
+        method === "POST" ? arrived.resolve(response) : response.end(),
+    });
+    await lists("slow healthy");
+    const inFlight = call(web);
+    const response = await arrived.promise;
+    slow.play("announceStop");
+    const [quick, last] = [await run("quick", 4), await run("last", 5)];
+    await lists("last healthy", "quick healthy", "slow draining");
+    quick.play("announceStop");
+    await waitUntil(() => expect(quick.signals).toEqual([SIGTERM]));
+    expect(slow.signals).toEqual([]);
+    response.end("done");
+    expect(await inFlight).toBe("200 done");
+
+    last.play("announceStop");
+    await waitUntil(() => expect([...slow.signals, ...last.signals]).toEqual([SIGTERM, SIGTERM]));
+    last.play("exit");
+    const held = call(web);
+    await lists();
+    last.play("start", "healthy");
+    expect(await held).toBe(`200 last ${AS_WEB}`);
+  });
+
+  test("sends the stop signal after half of the grace period, even if a request hangs [full]", async () => {
+    const { web, run, call, lists } = await aDockerHost();
+    const arrived = Promise.withResolvers<ServerResponse>();
+    const stuck = await run("stuck", 3, {
+      listener: ({ method }, response) =>
+        method === "POST" ? arrived.resolve(response) : response.end(),
+      graceSeconds: 1,
+    });
+    await lists("stuck healthy");
+    const inFlight = call(web);
+    const response = await arrived.promise;
+    stuck.play("announceStop");
+    await waitUntil(() => expect(stuck.signals).toEqual([SIGTERM]));
+    response.end("late");
+    expect(await inFlight).toBe("200 late");
+  });
+
+  test("removes its rules at a stop, and after a restart keeps the addresses and completes a missed stop", async () => {
+    const { agent, startAgent, web, run, lists, rules, redirected } = await aDockerHost();
+    const old = await run("old", 3);
+    await lists("old healthy");
+    const address = await resolveFrom(web, "orders.weir");
+    await expect(startAgent()).rejects.toThrow("run only one agent");
+    expect(rules()).toContain(address);
+    await agent.stop();
+    expect([rules(), old.signals]).toEqual(["", []]);
+    old.play("announceStop");
+    await run("new", 4);
+    await startAgent();
+    await lists("new healthy");
+    await answers(() => postFrom(web, redirected(address)), `200 new ${AS_WEB}`);
+    await waitUntil(() => expect(old.signals).toEqual([SIGTERM]));
+  });
+
+  test("reports wrong labels and a lost engine to weir check, and keeps serving [full]", async () => {
+    const { agent, cluster, engine, config, web, run, call, lists } = await aDockerHost();
+    await run("typo", 4, { labels: { protocl: "grpc" } });
+    await run("uncovered", 5, { labels: { service: "billing" } });
+    const good = await run("good", 3);
+    await lists("good healthy");
+    await engine.stop();
+    await waitUntil(async () => {
+      const check = await runWeirCheck(
+        "--server",
+        cluster.address,
+        "--identity",
+        cluster.operatorFolder,
+      );
+      expect(check.of("container-not-joined")).toMatch(/container typo .*weir.mesh\/protocl/);
+      expect(check.of("container-not-joined")).toMatch(/container uncovered .*no certificate/);
+      expect(check.of("docker-host-failing")).toContain(engine.socketPath);
+    });
+    expect(await call(web)).toBe(`200 good ${AS_WEB}`);
+    expect((await fetch(`http://${agent.adminAddress}/ready`)).status).toBe(503);
+
+    good.play("exit", "remove");
+    await engine.start();
+    await lists();
+    const token = await cluster.token("service", ["default/billing"]);
+    expect(
+      await agent.reload(() =>
+        config(`programs: [{ service: billing, join: ${token} }]\naccessLog: errors`),
+      ),
+    ).toEqual({ applied: ["accessLog"], needRestart: [], failed: [] });
+    await answers(() => call(web, "billing.weir"), `200 uncovered ${AS_WEB}`);
+    await waitUntil(() => expect(agent.whyNotReady()).toEqual([]));
+  });
+
+  test("forwards outside names to the first DNS server that responds, but only for containers", async () => {
+    const outside = await aControlPlaneServer({ dns: `127.0.0.1:${await freePort()}` });
+    await registerEndpoint(outside.address, "a", 8080);
+    const servers = [`127.0.0.1:${await freePort()}`, outside.compatListeners.dns ?? ""];
+    const { web, engine } = await aDockerHost(servers);
+    const name = "orders.service.consul";
+    expect(await resolveFrom(web, name)).toBe("127.0.0.1");
+    await expect(resolveFrom(engine.container("host", 1, {}), name)).rejects.toThrow("EREFUSED");
+    const overTcp = await forwardDnsQuery(
+      encode({ questions: [{ type: "A", name }] }),
+      "tcp",
+      servers,
+    );
+    expect(overTcp && decode(overTcp).answers).toMatchObject([{ data: "127.0.0.1" }]);
+  });
+});

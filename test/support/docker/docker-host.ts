@@ -1,0 +1,114 @@
+import { once } from "node:events";
+import { createServer, type RequestListener } from "node:http";
+import { join } from "node:path";
+import { expect, onTestFinished, vi } from "vitest";
+import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
+import type { DockerConfig } from "../../../src/apps/agent/docker/config.ts";
+import type { NetworkTool } from "../../../src/apps/agent/docker/io/host-network.ts";
+import { runDockerAgent } from "../../../src/apps/agent/docker/main.ts";
+import { freePort } from "../harness/free-port.ts";
+import { scratchFolder } from "../harness/scratch-folder.ts";
+import { waitUntil } from "../harness/wait-until.ts";
+import { startSecureCluster } from "../identity/secure-cluster.ts";
+import { postFrom, resolveFrom } from "./container-calls.ts";
+import { type FakeContainer, FakeEngine } from "./fake-engine.ts";
+
+/** Starts a secured cluster, a fake engine, a Docker agent whose network rules are only recorded, and the caller `web`. */
+export async function aDockerHost(nameServers: readonly string[] = []) {
+  vi.stubEnv("WEIR_LOG_LEVEL", "silent");
+  const [cluster, stateDir, port] = [await startSecureCluster(), scratchFolder(), await freePort()];
+  // The agent's ports are fixed, so concurrent test runs need different subnets.
+  const engine = new FakeEngine(join(stateDir, "docker.sock"), `127.${1 + (process.pid % 250)}`);
+  await engine.start();
+  onTestFinished(() => engine.stop());
+  const token = await cluster.token("service", [
+    "default/web",
+    "default/orders",
+    "staging/web",
+    "staging/orders",
+  ]);
+  const flags = { docker: `${engine.prefix}.0.0/16`, join: token, admin: "127.0.0.1:0", stateDir };
+  const config = (fileText = ""): DockerConfig =>
+    agentConfigFrom({
+      flags,
+      env: { DOCKER_HOST: `unix://${engine.socketPath}` },
+      fileText,
+    }) as DockerConfig;
+  let rules = "";
+  const networkTool: NetworkTool = async (_, [verb], script) => {
+    rules = verb === "delete" ? "" : (script ?? rules);
+  };
+  const startAgent = async () => {
+    const agent = await runDockerAgent(config(), "test", { networkTool, nameServers });
+    onTestFinished(() => agent.stop());
+    return agent;
+  };
+  /** Returns the listener to which the first matching rule redirects a connection. */
+  const redirected = (address: string, called = port): string =>
+    new RegExp(`daddr ${address} tcp dport (?:${called}|1-65535) dnat ip to (\\S+)`).exec(
+      rules,
+    )?.[1] ?? "";
+  const serve = async (
+    { address }: FakeContainer,
+    at: number,
+    listener: RequestListener,
+  ): Promise<void> => {
+    const server = createServer(listener);
+    await once(server.listen(at, address), "listening");
+    onTestFinished(() => server.close().closeAllConnections());
+  };
+  const web = engine.container("web", 2, { service: "web" });
+  web.play("create", "start");
+  const api = cluster.api();
+  return {
+    cluster,
+    engine,
+    web,
+    port,
+    config,
+    startAgent,
+    redirected,
+    serve,
+    agent: await startAgent(),
+    rules: (): string => rules,
+    call: async (from: FakeContainer, name = "orders.weir", called = port): Promise<string> =>
+      postFrom(from, redirected(await resolveFrom(from, name), called)),
+    /** Starts a healthy container of `orders`, which by default responds with its name and its caller. */
+    async run(
+      name: string,
+      host: number,
+      more: {
+        labels?: Record<string, string>;
+        listener?: RequestListener;
+        graceSeconds?: number;
+      } = {},
+    ): Promise<FakeContainer> {
+      const container = engine.container(
+        name,
+        host,
+        { service: "orders", port: String(port), ...more.labels },
+        more.graceSeconds,
+      );
+      await serve(
+        container,
+        port,
+        more.listener ??
+          (({ headers }, response) => response.end(`${name} ${headers["x-weir-caller"]}`)),
+      );
+      container.play("create", "start", "healthy");
+      return container;
+    },
+    /** Waits until the registry lists exactly these instances of `orders`, each as `CONTAINER STATE`. */
+    lists: (...expected: string[]): Promise<void> =>
+      waitUntil(async () => {
+        const { instances } = await api.registry.listInstances({
+          namespace: "default",
+          metadata: new Map(),
+          service: "orders",
+        });
+        expect(
+          instances.map(({ instance, state }) => `${instance.id.split("@")[0]} ${state}`).sort(),
+        ).toEqual(expected);
+      }),
+  };
+}
