@@ -140,7 +140,10 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
         cluster.address,
         "--identity",
         cluster.operatorFolder,
+        "--agent",
+        agent.programs()[0]?.admin ?? "",
       );
+      expect(check.ids).not.toContain("agent-listener-unreachable");
       expect(check.of("container-not-joined")).toMatch(/container typo .*weir.mesh\/protocl/);
       expect(check.of("container-not-joined")).toMatch(/container uncovered .*no certificate/);
       expect(check.of("docker-host-failing")).toContain(engine.socketPath);

@@ -98,13 +98,13 @@ async function gatherPages(
   };
 }
 
-/** Probes the agent's request port. Skips port 0, because the settings do not show which port the OS chose. */
+/** Probes the agent's request port, if it has one. Skips port 0, because the settings do not show which port the OS chose. */
 async function listenerOf(
   probe: PortInspector,
   adminAddress: string,
   listen: unknown,
 ): Promise<AgentAdminFacts["listener"]> {
-  if (typeof listen !== "string" || listen.endsWith(":0")) return undefined;
+  if (typeof listen !== "string" || listen === "" || listen.endsWith(":0")) return undefined;
   const host = withoutPort(adminAddress);
   // A wildcard listen address is probed at the admin port's host.
   const address = listen.replace(/^(0\.0\.0\.0|\[::\]):/, `${host}:`);
