@@ -9,6 +9,8 @@ services:
       context: ../..
       args: [NODE_IMAGE]
     command: server
+    healthcheck:
+      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:7401/healthz"]
     volumes: ["server:/var/lib/weir"]
   agent:
     extends: { file: weir-base.yaml, service: agent }
