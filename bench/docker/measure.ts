@@ -1,4 +1,5 @@
 /** Prints the figures of the `docker` benchmark. docker.ts starts this script in its own network namespace. */
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
@@ -22,6 +23,10 @@ function cpuWithChildrenMs(pid: number): number {
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
   return fields.slice(11, 15).reduce((sum, ticks) => sum + 10 * Number(ticks), 0);
 }
+
+// The fake containers call over loopback, where the agent's own redirects do not apply.
+const redirect = `ip daddr 127.87.128.0/17 tcp dport 80 dnat to :${FIRST_LISTEN_PORT}`;
+execFileSync("nft", [`table ip bench { chain calls { type nat hook output priority -100; ${redirect}; }; }`]);
 
 const cwd = scratchFolder();
 const engine = new FakeEngine(join(cwd, "docker.sock"), "127.87");
@@ -48,7 +53,7 @@ for (const [i, container] of containers.entries()) {
   container.play("healthy");
   if (i < CONTAINERS - SERVICES) continue;
   const isServed = async (): Promise<boolean> =>
-    (await postFrom(caller, `${address}:${FIRST_LISTEN_PORT}`)) === `200 ${container.address}`;
+    (await postFrom(caller, `${address}:80`)) === `200 ${container.address}`;
   await waitUntil("the container gets a request", isServed, { intervalMs: 1 });
   times.push(performance.now() - startMs);
 }
