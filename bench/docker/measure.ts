@@ -1,4 +1,5 @@
 /** Prints the figures of the `docker` benchmark. docker.ts starts this script in its own network namespace. */
+import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -26,7 +27,9 @@ function cpuWithChildrenMs(pid: number): number {
 
 // The fake containers call over loopback, where the agent's own redirects do not apply.
 const redirect = `ip daddr 127.87.128.0/17 tcp dport 80 dnat to :${FIRST_LISTEN_PORT}`;
-execFileSync("nft", [`table ip bench { chain calls { type nat hook output priority -100; ${redirect}; }; }`]);
+execFileSync("nft", [
+  `table ip bench { chain calls { type nat hook output priority -100; ${redirect}; }; }`,
+]);
 
 const cwd = scratchFolder();
 const engine = new FakeEngine(join(cwd, "docker.sock"), "127.87");
@@ -49,12 +52,20 @@ for (const [i, container] of containers.entries()) {
   const address = await waitUntil("the name resolves", () =>
     resolveFrom(caller, `service-${i % SERVICES}.weir`),
   );
+  // The agent must see the container while Docker's health check is still pending.
+  await delay(50);
   const startMs = performance.now();
   container.play("healthy");
   if (i < CONTAINERS - SERVICES) continue;
-  const isServed = async (): Promise<boolean> =>
-    (await postFrom(caller, `${address}:80`)) === `200 ${container.address}`;
-  await waitUntil("the container gets a request", isServed, { intervalMs: 1 });
+  await waitUntil(
+    async () => assert.equal(await postFrom(caller, `${address}:80`), `200 ${container.address}`),
+    { intervalMs: 1, timeoutMs: 20_000 },
+  ).catch((cause: unknown) => {
+    throw new Error(
+      `${container.name} got no request\n${(agent.stdout + agent.stderr).slice(-3_000)}`,
+      { cause },
+    );
+  });
   times.push(performance.now() - startMs);
 }
 

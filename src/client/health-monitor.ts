@@ -32,6 +32,8 @@ export interface ProbePlan {
   readonly healthyIntervalMs?: number;
   readonly timeoutMs: number;
   readonly thresholds: ProbeThresholds;
+  /** Replaces every probe, for an instance whose supervisor reports that it cannot serve. */
+  readonly fixedResult?: ProbeResult;
   /** The prober for this instance. Default: the monitor's prober. */
   readonly prober?: Prober;
 }
@@ -128,9 +130,12 @@ export class HealthMonitor {
 
   #probe(instanceKey: string, watched: Watched): void {
     const { clock } = this.#options;
-    const { target, timeoutMs, prober = this.#options.prober } = watched.plan;
+    const { target, timeoutMs, fixedResult, prober = this.#options.prober } = watched.plan;
     const startedAtMs = clock.nowMs();
-    prober.probe(target, timeoutMs, watched.abort.signal).then(
+    const probed = fixedResult
+      ? Promise.resolve(fixedResult)
+      : prober.probe(target, timeoutMs, watched.abort.signal);
+    probed.then(
       (result) => this.#record(instanceKey, watched, result, startedAtMs),
       // A prober should not throw. If it does, the probe counts as failed, so that the instance does not stay healthy
       // unchecked.

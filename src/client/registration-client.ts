@@ -167,6 +167,12 @@ export class RegistrationClient {
     if (leases.length > 0) await this.#deregister(leases);
   }
 
+  /** Deregisters instances that an earlier process has left behind, as soon as a session is open. */
+  deregisterFormer(leases: readonly LeaseIdentifier[]): void {
+    this.#connect();
+    void this.#deregister(leases);
+  }
+
   /** Records a probe result. The first result triggers the instance's registration. */
   healthChanged(key: string, health: Health, detail: string): void {
     const entry = this.#entries.get(key);

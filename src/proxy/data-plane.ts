@@ -345,6 +345,11 @@ export class DataPlane {
     await this.#registrations?.remove(key);
   }
 
+  /** Deregisters instances that an earlier process has left behind. */
+  deregisterFormer(leases: readonly LeaseIdentifier[]): void {
+    this.#registrations?.deregisterFormer(leases);
+  }
+
   /** Deregisters all local instances. Requests are still served. */
   async deregister(): Promise<void> {
     this.#locator?.stop();
@@ -457,7 +462,11 @@ export class DataPlane {
     else {
       // Keep the host of the original probe, because the application was found at that host.
       const target = { ...changed.target, host: probe.target.host };
-      this.#monitor.add(key, { ...probe, ...changed, target }, state);
+      this.#monitor.add(
+        key,
+        { ...changed, target, ...(probe.prober && { prober: probe.prober }) },
+        state,
+      );
     }
   }
 

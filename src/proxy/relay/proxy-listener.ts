@@ -136,7 +136,7 @@ export class ProxyListener {
     const port = { name: `the upstream ${host}`, flag: "--upstream", ...bind };
     const refused = createRefusalLogger(log, address, host);
     const listener = await listen(address, port, (socket) => {
-      socket.once("close", () => this.#relays.delete(socket));
+      this.#track(socket);
       this.#openTunnel(socket, host, undefined, refused);
     });
     blockSelfDial(listener.bound);
@@ -147,10 +147,7 @@ export class ProxyListener {
   /** An alternative to `listenFor` that serves a connection to `host`, which a port shared by several proxies has accepted. */
   adopt(socket: Socket, host: string, refused: (why: string) => void): void {
     if (socket.destroyed) return;
-    this.#stopSweep ??= startTimeoutSweep(this.#headTimeoutMs, (elapsedMs) =>
-      this.#sweep(elapsedMs),
-    );
-    socket.once("close", () => this.#relays.delete(socket));
+    this.#track(socket);
     this.#openTunnel(socket, host, undefined, refused);
   }
 
@@ -196,8 +193,15 @@ export class ProxyListener {
 
   #opened(listener: Listener): string {
     this.#listener = listener;
-    this.#stopSweep = startTimeoutSweep(this.#headTimeoutMs, (elapsedMs) => this.#sweep(elapsedMs));
     return listener.bound;
+  }
+
+  /** Timeouts are checked only while there are connections, because an agent can have hundreds of idle listeners. */
+  #track(socket: Socket): void {
+    socket.once("close", () => this.#relays.delete(socket));
+    this.#stopSweep ??= startTimeoutSweep(this.#headTimeoutMs, (elapsedMs) =>
+      this.#sweep(elapsedMs),
+    );
   }
 
   #accept(socket: Socket): void {
@@ -210,12 +214,12 @@ export class ProxyListener {
     }
     const isVerified = Boolean(caller?.id) && caller?.distrust === undefined;
     const accept = (stream: Socket): void => this.#serve(stream, caller);
-    socket.once("close", () => this.#relays.delete(socket));
+    this.#track(socket);
     this.#relays.set(socket, new MuxServer(this.#context, socket, { isVerified, accept, drain }));
   }
 
   #serve(socket: Socket, caller: InboundCaller | undefined): void {
-    socket.once("close", () => this.#relays.delete(socket));
+    this.#track(socket);
     this.#relays.set(socket, new Http1ClientConnection(this.#context, socket, caller));
   }
 
@@ -265,5 +269,8 @@ export class ProxyListener {
       }
     }
     for (const relay of this.#relays.values()) relay.waited(elapsedMs, this.#headTimeoutMs);
+    if (this.#relays.size > 0) return;
+    this.#stopSweep?.();
+    this.#stopSweep = undefined;
   }
 }

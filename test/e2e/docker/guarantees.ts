@@ -47,8 +47,16 @@ export const GUARANTEES_UNDER_LOAD: Readonly<Record<string, Guarantee>> = {
   async "one slow drain delays no other container"(hosts) {
     const { answer } = await startSlowRequest(hosts, 14_000);
     await hosts.docker.run("docker kill --signal CONT weir-e2e-reports-1");
-    const others = hosts.docker.run(`docker stop $(docker compose ps -q orders | head -1)
-      docker stop $(docker compose run -d --rm reports)`);
+    const stopOthers = async (): Promise<void> => {
+      await hosts.docker.run("docker compose run -d --rm --name weir-e2e-quick reports");
+      await waitForInstances(
+        hosts,
+        "reports",
+        (await runningIds(hosts, "reports")).filter((id) => id.includes("quick")),
+      );
+      await hosts.docker.run("docker stop weir-e2e-quick $(docker compose ps -q orders | head -1)");
+    };
+    const others = stopOthers();
     assert.equal(
       await Promise.race([others.then(() => "others"), answer.then(() => "slow")]),
       "others",

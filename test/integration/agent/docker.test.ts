@@ -2,13 +2,16 @@ import type { ServerResponse } from "node:http";
 import { decode, encode } from "dns-packet";
 import { describe, expect, test } from "vitest";
 import { forwardDnsQuery } from "../../../src/apps/agent/docker/io/forward-dns.ts";
+import { openRegistrationFile } from "../../../src/apps/agent/docker/io/state-files.ts";
 import { postFrom, resolveFrom } from "../../support/docker/container-calls.ts";
 import { aDockerHost } from "../../support/docker/docker-host.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { SILENT_LOG } from "../../support/identity/secure-cluster.ts";
 import { aControlPlaneServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { runWeirCheck } from "../../support/programs/weir-check.ts";
+import { anInstance } from "../../support/registry/builders.ts";
 
 const AS_WEB = "spiffe://weir/ns/default/svc/web";
 const SIGTERM = 15;
@@ -63,6 +66,34 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
       container.play("healthy");
       await answers(() => call(web), "200 a undefined");
     }
+  });
+
+  test("serves a container that was not healthy when the agent first saw it", async () => {
+    const { engine, port, serve, lists } = await aDockerHost();
+    const container = engine.container("a", 3, { service: "orders", port: String(port) });
+    await serve(container, port, (_, response) => response.end());
+    container.play("create", "start", "unhealthy");
+    await lists("a unhealthy");
+    container.play("healthy");
+    await lists("a healthy");
+  });
+
+  test("ends the registrations that a crashed agent has left behind [full]", async () => {
+    const { agent, cluster, config, startAgent, run, lists } = await aDockerHost();
+    const file = () =>
+      openRegistrationFile({ path: config().stateDir, mayWrite: () => true }, SILENT_LOG);
+    const container = await run("a", 3);
+    const saved = await waitUntil("the registration is saved", () => file().saved[0]);
+    await agent.stop();
+    container.play("exit", "remove");
+    const instance = anInstance({ id: saved.instanceId, service: "orders", leaseMs: 300_000 });
+    await cluster
+      .api()
+      .registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+    await file().save([{ ...saved, registrationId: instance.registrationId }]);
+    await lists("a healthy");
+    await startAgent();
+    await lists();
   });
 
   test("drains containers independently, and holds requests until a replacement serves", async () => {

@@ -12,8 +12,8 @@ import type { CacheDirectory } from "../runtime/io/state-directory.ts";
 import { ContainerDns } from "./container-dns.ts";
 import type { Containers } from "./containers.ts";
 import { DNS_PORT } from "./core/bridge-rules.ts";
-import { openAddressFile } from "./io/address-file.ts";
 import { HostNetwork, type NetworkTool, runNetworkTool } from "./io/host-network.ts";
+import { openAddressFile } from "./io/state-files.ts";
 import type { ContainerDependencies } from "./managed-container.ts";
 import { ServiceAddresses } from "./service-addresses.ts";
 

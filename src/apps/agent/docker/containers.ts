@@ -84,6 +84,13 @@ export class Containers {
     );
   }
 
+  /** Returns the keys of the instances that should be registered. */
+  instanceKeys(): Set<string> {
+    return new Set(
+      [...this.#byId.values()].flatMap((managed) => managed.wantedInstance()?.key ?? []),
+    );
+  }
+
   problems(): DockerProblem[] {
     return [...this.#byId.values()].flatMap(({ problems }) => problems);
   }

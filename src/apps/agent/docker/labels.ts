@@ -15,7 +15,7 @@ import type { Port } from "../../../shared/core/instance.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import { quoteUntrusted } from "../../../shared/core/text.ts";
-import type { ProbeResult, Prober } from "../../../shared/probe/prober.ts";
+import type { ProbeResult } from "../../../shared/probe/prober.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
 import { type Container, LABEL_PREFIX } from "./core/container.ts";
 import { NETWORK_NAME } from "./core/subnet.ts";
@@ -35,15 +35,15 @@ const instanceLabelSchema = inboundInstanceSchema.omit({
 /** Docker reports exits immediately, so the default probe can be rare while it passes. */
 const DEFAULT_PROBE_PACE = { intervalMs: 500, healthyIntervalMs: 10_000 };
 
-/** These probers replace the probe while Docker reports that the container cannot serve. */
-const FAILING_PROBERS = {
-  starting: constantProber({
+/** These results replace the probe while Docker reports that the container cannot serve. */
+const FAILURES: Readonly<Record<Exclude<Container["health"], "healthy">, ProbeResult>> = {
+  starting: {
     ok: false,
     detail: "Docker's health check has not passed yet",
     isStarting: true,
-  }),
-  unhealthy: constantProber({ ok: false, detail: "Docker's health check fails" }),
-  paused: constantProber({ ok: false, detail: "the container is paused" }),
+  },
+  unhealthy: { ok: false, detail: "Docker's health check fails" },
+  paused: { ok: false, detail: "the container is paused" },
 };
 
 export interface Membership {
@@ -202,11 +202,7 @@ function parseInstanceLabel(text: string): z.infer<typeof instanceLabelSchema> {
 function containerProbe(plan: ProbePlan, { address, health }: Container): ProbePlan {
   const target = { ...plan.target, host: address };
   if (health === "healthy") return { ...plan, target };
-  return { ...plan, target, prober: FAILING_PROBERS[health], thresholds: { rise: 1, fall: 1 } };
-}
-
-function constantProber(result: ProbeResult): Prober {
-  return { probe: async () => result };
+  return { ...plan, target, fixedResult: FAILURES[health], thresholds: { rise: 1, fall: 1 } };
 }
 
 function labelError(name: string, problem: string): MeshError {

@@ -1,4 +1,5 @@
 /** The agent of a Docker host. See docs/internals/adr/0021-docker-containers-by-label.md. */
+
 import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import { type CleanupStack, startWithCleanup } from "../../../shared/process/cleanup-stack.ts";
@@ -28,6 +29,8 @@ import type { DockerConfig } from "./config.ts";
 import { Containers } from "./containers.ts";
 import { EngineFollower } from "./engine-follower.ts";
 import { DockerEngine } from "./io/engine.ts";
+import { openRegistrationFile } from "./io/state-files.ts";
+import { SavedRegistrations } from "./saved-registrations.ts";
 import { ServiceProxies } from "./service-proxies.ts";
 
 /** The interval at which the proxies of services without containers are closed. */
@@ -157,7 +160,22 @@ async function serveContainers(
   );
   await changes.apply(host.start, { takeOver: false, signal: cleanup.signal });
   const proxies = new ServiceProxies((service) => config().programOf(service), runtime);
-  const deps = { clock, log, engine, proxies, config, isSecured: joined !== undefined };
+  const registrations = new SavedRegistrations(
+    openRegistrationFile(cache, log),
+    proxies,
+    clock,
+    log,
+  );
+  cleanup.defer(() => registrations.stop());
+  const deps = {
+    registrations,
+    clock,
+    log,
+    engine,
+    proxies,
+    config,
+    isSecured: joined !== undefined,
+  };
   const containers = new Containers(deps);
   const follower = new EngineFollower({
     engine,
@@ -189,6 +207,7 @@ async function serveContainers(
     ],
   });
   await cleanup.waitFor(follower.start().then(read.resolve));
+  await registrations.endFormer(containers.instanceKeys());
   return { host, proxies, containers, hostProblems };
 }
 

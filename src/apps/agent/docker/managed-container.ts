@@ -11,6 +11,7 @@ import { memberWarnings, spoofingWarnings } from "./core/container-warnings.ts";
 import { isContainerAddress } from "./core/subnet.ts";
 import type { DockerEngine } from "./io/engine.ts";
 import { type Membership, readMembership } from "./labels.ts";
+import type { SavedRegistrations } from "./saved-registrations.ts";
 import type { ServiceProxies, ServiceProxy } from "./service-proxies.ts";
 
 const RETRY_MS = 2_000;
@@ -20,6 +21,7 @@ export interface ContainerDependencies {
   readonly log: Log;
   readonly engine: DockerEngine;
   readonly proxies: ServiceProxies;
+  readonly registrations: SavedRegistrations;
   readonly isSecured: boolean;
   config(): DockerConfig;
 }
@@ -114,7 +116,7 @@ export class ManagedContainer {
   async #applyState(): Promise<void> {
     const { clock, proxies } = this.#deps;
     const known = this.#registration;
-    if (known && (known.exited.signal.aborted || known.local.key !== this.#wanted()?.key)) {
+    if (known && (known.exited.signal.aborted || known.local.key !== this.wantedInstance()?.key)) {
       const drainMs = (this.#stop()?.drainUntilMs ?? Number.POSITIVE_INFINITY) - clock.wallMs();
       await known.proxy.withdraw(
         known.local.key,
@@ -122,6 +124,7 @@ export class ManagedContainer {
         known.exited.signal,
       );
       this.#registration = undefined;
+      this.#deps.registrations.changed();
     }
     this.#sendOwedSignal();
     if (this.membership === undefined || this.container.state === "exited" || this.#isLeaving)
@@ -130,7 +133,7 @@ export class ManagedContainer {
   }
 
   async #register(proxy: ServiceProxy): Promise<void> {
-    const [local, known] = [this.#wanted(), this.#registration];
+    const [local, known] = [this.wantedInstance(), this.#registration];
     if (local === undefined || isDeepStrictEqual(local, known?.local)) return;
     // The container has changed during this step, and the next step withdraws the old registration.
     if (known && (known.exited.signal.aborted || known.local.key !== local.key)) return;
@@ -144,13 +147,15 @@ export class ManagedContainer {
     try {
       await proxy.setInstance(local);
       registration.local = local;
+      if (known === undefined) this.#deps.registrations.changed();
     } catch (error) {
       this.#registration = known;
       throw error;
     }
   }
 
-  #wanted(): InboundInstance | undefined {
+  /** Returns the instance that should be registered now. */
+  wantedInstance(): InboundInstance | undefined {
     const isServing =
       this.container.address !== "" && !this.#isLeaving && this.#stop() === undefined;
     return isServing ? this.membership?.local : undefined;

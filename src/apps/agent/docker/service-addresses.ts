@@ -16,8 +16,8 @@ import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 import type { ServicePortManager } from "../application/service-ports.ts";
 import type { Redirect } from "./core/bridge-rules.ts";
 import { type BridgeSubnet, findServiceAddress } from "./core/subnet.ts";
-import type { AddressFile } from "./io/address-file.ts";
 import type { HostNetwork } from "./io/host-network.ts";
+import type { AddressFile } from "./io/state-files.ts";
 
 /** Listeners avoid the service's own port numbers, which Docker binds on all addresses if the host publishes them. */
 export const FIRST_LISTEN_PORT = 15_060;

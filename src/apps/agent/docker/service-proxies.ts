@@ -1,8 +1,9 @@
 import type { Socket } from "node:net";
+import type { LeaseIdentifier } from "../../../client/attach-source.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import { ProxyListener } from "../../../proxy/relay/proxy-listener.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
-import type { ServiceKey } from "../../../shared/core/names.ts";
+import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { MAX_PROGRAMS, type ProgramConfig } from "../machine/config.ts";
 import { openProgram } from "../machine/open-program.ts";
@@ -46,6 +47,17 @@ export class ServiceProxy implements ProgramSummary {
   serve(socket: Socket, host: string, refused: (why: string) => void): void {
     if (this.#calls === undefined) socket.destroy();
     else this.#calls.adopt(socket, host, refused);
+  }
+
+  leases(): LeaseIdentifier[] {
+    const { program } = this.config;
+    return (this.running?.application.proxy.plane.instances() ?? []).map(
+      ({ key, registrationId }) => ({
+        ...splitServiceKey(program),
+        instanceId: key.slice(program.length + 1),
+        registrationId,
+      }),
+    );
   }
 
   /** Adds or updates an instance. @throws MeshError */

@@ -6,9 +6,9 @@ import { FakeEngine, RECORDING_TEXT } from "../../../../../test/support/docker/f
 import { aContainer } from "../../../../../test/support/docker/recorded-container.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
 import { type BridgeSubnet, parseBridgeSubnet } from "../core/subnet.ts";
-import { openAddressFile } from "./address-file.ts";
 import { DockerEngine } from "./engine.ts";
 import { HostNetwork } from "./host-network.ts";
+import { openAddressFile } from "./state-files.ts";
 
 const SUBNET = parseBridgeSubnet("10.87.0.0/16") as BridgeSubnet;
 

@@ -1,0 +1,95 @@
+import { join } from "node:path";
+import { z } from "zod";
+import type { LeaseIdentifier } from "../../../../client/attach-source.ts";
+import { parseJsonOrUndefined } from "../../../../shared/core/parse-json.ts";
+import {
+  readChecksummed,
+  setAsideCorruptFile,
+  writeChecksummed,
+} from "../../../../shared/files/checksummed.ts";
+import {
+  DOCKER_ADDRESSES_FILE,
+  DOCKER_REGISTRATIONS_FILE,
+  type FileFormat,
+} from "../../../../shared/files/formats.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import type { CacheDirectory } from "../../runtime/io/state-directory.ts";
+
+const addressesSchema = z.object({ subnet: z.string(), addresses: z.record(z.string(), z.ipv4()) });
+
+const registrationsSchema = z
+  .array(
+    z.object({
+      namespace: z.string(),
+      service: z.string(),
+      instanceId: z.string(),
+      registrationId: z.string(),
+    }),
+  )
+  .readonly();
+
+export interface StateFile<Content> {
+  /** What the previous run has saved. */
+  readonly saved: Content;
+  save(content: Content): Promise<void>;
+}
+
+/** The address of each `NAMESPACE/SERVICE`. Clients keep resolved addresses across a restart of the agent. */
+export type AddressFile = StateFile<Readonly<Record<string, string>>>;
+
+/** Ignores the addresses of another subnet. @throws MeshError if the file is unreadable or comes from a later release */
+export function openAddressFile(cache: CacheDirectory, subnet: string, log: Log): AddressFile {
+  const { saved, save } = openJsonFile(
+    cache,
+    "docker-addresses",
+    DOCKER_ADDRESSES_FILE,
+    addressesSchema,
+    log,
+  );
+  return {
+    saved: saved?.subnet === subnet ? saved.addresses : {},
+    save: (addresses) => save({ subnet, addresses }),
+  };
+}
+
+/** @throws MeshError if the file is unreadable or comes from a later release */
+export function openRegistrationFile(
+  cache: CacheDirectory,
+  log: Log,
+): StateFile<readonly LeaseIdentifier[]> {
+  const { saved = [], save } = openJsonFile(
+    cache,
+    "docker-registrations",
+    DOCKER_REGISTRATIONS_FILE,
+    registrationsSchema,
+    log,
+  );
+  return { saved, save };
+}
+
+function openJsonFile<Content>(
+  cache: CacheDirectory,
+  name: string,
+  format: FileFormat,
+  schema: z.ZodType<Content>,
+  log: Log,
+): StateFile<Content | undefined> {
+  const path = join(cache.path, name);
+  const read = readChecksummed(path, format);
+  const saved =
+    read.kind === "ok"
+      ? schema.safeParse(parseJsonOrUndefined(read.body.toString())).data
+      : undefined;
+  if (read.kind !== "missing" && saved === undefined)
+    log.warn(
+      { path: setAsideCorruptFile(path) },
+      `the file ${name} is damaged, and the agent starts without it`,
+    );
+  return {
+    saved,
+    async save(content) {
+      if (cache.mayWrite())
+        await writeChecksummed(path, format, [Buffer.from(JSON.stringify(content))]);
+    },
+  };
+}
