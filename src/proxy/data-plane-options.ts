@@ -4,7 +4,12 @@ import type { AgentHello } from "../client/watch-source.ts";
 import type { PathRoute } from "../routing/core/match.ts";
 import type { Upstream } from "../routing/core/upstream.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
-import type { ClosedPort, DockerProblem, ProtocolMismatch, SetupWarning } from "../shared/core/status-report.ts";
+import type {
+  ClosedPort,
+  DockerProblem,
+  ProtocolMismatch,
+  SetupWarning,
+} from "../shared/core/status-report.ts";
 import type { AgentTapRequest, AgentTapResponse } from "../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 import type { DataPlaneConfig } from "./settings.ts";

@@ -118,13 +118,11 @@ export function sanitizeStatus({
         isServiceUp,
       })),
     saveError: sanitizeText(saveError),
-    setupWarnings: setupWarnings
-      .slice(0, MAX_ENTRIES)
-      .map(({ check, service, detail }) => ({
-        check: sanitizeText(check),
-        service,
-        detail: sanitizeText(detail),
-      })),
+    setupWarnings: setupWarnings.slice(0, MAX_ENTRIES).map(({ check, service, detail }) => ({
+      check: sanitizeText(check),
+      service,
+      detail: sanitizeText(detail),
+    })),
     dockerProblems: blockingFirst(dockerProblems)
       .slice(0, MAX_ENTRIES)
       .map(({ container, description, isBlocking }) => ({

@@ -133,8 +133,9 @@ const CLIENTS = {
   },
   async spread(target) {
     const answers = [];
-    while (answers.length < 60) answers.push(await post(target, ""));
     const count = (field) => new Set(answers.map((one) => one[field])).size;
+    // The default policy avoids a new container for a while if its first response was slow.
+    while (count("host") < 3 && answers.length < 3_000) answers.push(await post(target, ""));
     return { hosts: count("host"), connections: count("localPort") };
   },
 };

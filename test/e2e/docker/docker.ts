@@ -1,8 +1,10 @@
 /** Follows docs/tasks/docker.md on the engine that DOCKER_HOST names, checks the role's guarantees, and deploys under load. */
+
 import assert from "node:assert/strict";
 import { errorMessage } from "../../../src/shared/core/mesh-error.ts";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { Fixture } from "../../support/harness/fixture.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { buildRunOutcome, type RunOutcome } from "../harness/scale.ts";
 import {
   checkAgentRestart,
@@ -47,6 +49,17 @@ async function followPage({ example, second }: Hosts, say: Say): Promise<void> {
   say("the page: one host");
   assert.match(await example.run(`${page.get("one-host")}`), /web called orders on/);
   say(await example.run("docker compose -f weir.yaml exec -T server weir check"));
+  await example.run(
+    "nft delete table inet weir_docker; ip route del local 10.87.128.0/17 dev weir0 table local",
+  );
+  await waitUntil(
+    "the agent restores its rules and its route",
+    () =>
+      example.run(
+        "nft list table inet weir_docker; ip route show table local | grep 10.87.128.0/17",
+      ),
+    { intervalMs: 500 },
+  );
   await example.run(`${page.get("uninstall")}`);
   assert.doesNotMatch(
     await example.run("nft list tables; ip route show table all"),

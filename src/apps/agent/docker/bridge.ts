@@ -17,7 +17,7 @@ import { openAddressFile } from "./io/state-files.ts";
 import type { ContainerDependencies } from "./managed-container.ts";
 import { ServiceAddresses } from "./service-addresses.ts";
 
-/** The interval at which the network, the route and the rules are verified. A check starts two processes. */
+/** The interval at which the network, the route and the rules are verified. */
 const CHECK_MS = 10_000;
 
 export interface BridgeOptions {

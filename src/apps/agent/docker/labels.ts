@@ -2,6 +2,7 @@ import { z } from "zod";
 import type { ProbePlan } from "../../../client/health-monitor.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import {
+  applyInboundSettings,
   inboundInstanceSchema,
   inboundViolations,
   withAdvertisedAddress,
@@ -33,7 +34,7 @@ const instanceLabelSchema = inboundInstanceSchema.omit({
 });
 
 /** Docker reports exits immediately, so the default probe can be rare while it passes. */
-const DEFAULT_PROBE_PACE = { intervalMs: 500, healthyIntervalMs: 10_000 };
+const DEFAULT_PROBE_PACE = { intervalMs: 500, healthyIntervalMs: 30_000 };
 
 /** These results replace the probe while Docker reports that the container cannot serve. */
 const FAILURES: Readonly<Record<Exclude<Container["health"], "healthy">, ProbeResult>> = {
@@ -181,8 +182,7 @@ function readInstance(
     container,
   );
   return {
-    ...local,
-    inbound,
+    ...applyInboundSettings(local, entry),
     probe,
     programHost: container.address,
     isPortClosed: true,

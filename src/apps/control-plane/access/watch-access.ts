@@ -189,7 +189,8 @@ class GuardedWatch implements WatchSession {
 
   /** Accepts only the instances that the agent may register, and the ports of services that the agent may watch. */
   reportStatus(report: StatusReport): void {
-    const { instances, closedPorts, saveError, setupWarnings, dockerProblems } = sanitizeStatus(report);
+    const { instances, closedPorts, saveError, setupWarnings, dockerProblems } =
+      sanitizeStatus(report);
     const may = (verb: "register" | "watch", service: string): boolean => {
       const names = service.split("/", 3);
       const isAllowed =

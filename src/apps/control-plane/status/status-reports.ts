@@ -168,7 +168,13 @@ function keyOf({ agentId, runId }: Omit<AgentReport, "report">): string {
   return `${agentId} ${runId}`;
 }
 
-function hasProblem({ instances, closedPorts, saveError, setupWarnings, dockerProblems }: LocalStatus): boolean {
+function hasProblem({
+  instances,
+  closedPorts,
+  saveError,
+  setupWarnings,
+  dockerProblems,
+}: LocalStatus): boolean {
   return (
     saveError !== "" ||
     dockerProblems.length > 0 ||

@@ -1,4 +1,4 @@
-import { nftChain } from "../../upstreams/core/capture-rules.ts";
+import { nftChain, RULES_CHECK_PORT } from "../../upstreams/core/capture-rules.ts";
 import { BRIDGE_NAME, type BridgeSubnet } from "./subnet.ts";
 
 export const RULES_TABLE = "weir_docker";
@@ -35,6 +35,10 @@ export function bridgeRules(
         ({ address, port, listen }) =>
           `ip daddr ${address} tcp dport ${port ?? "1-65535"} dnat ip to ${listen}`,
       ),
+    ]),
+    // The agent verifies the rules by connecting to this port.
+    ...nftChain("check", "nat hook output priority -110", [
+      `ip daddr ${gateway} tcp dport ${RULES_CHECK_PORT} dnat ip to ${gateway}:${DNS_PORT}`,
     ]),
     // Without this chain, host processes that listen on all addresses would answer at the service addresses.
     ...nftChain("unassigned", "filter hook input priority 0", [

@@ -4,7 +4,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeEngine, RECORDING_TEXT } from "../../../../../test/support/docker/fake-engine.ts";
 import { aContainer } from "../../../../../test/support/docker/recorded-container.ts";
+import { IS_LINUX } from "../../../../../test/support/harness/requirements.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
+import { listen } from "../../../../shared/listener/listen.ts";
+import { RULES_CHECK_PORT } from "../../upstreams/core/capture-rules.ts";
 import { type BridgeSubnet, parseBridgeSubnet } from "../core/subnet.ts";
 import { DockerEngine } from "./engine.ts";
 import { HostNetwork } from "./host-network.ts";
@@ -54,19 +57,6 @@ test.each([
   expect(aContainer({}, { StopSignal }).stopSignal).toBe(number);
 });
 
-test("the rules are installed again only after they were removed", async () => {
-  let [installs, isPresent] = [0, false];
-  const network = new HostNetwork(SUBNET, async (_, [verb]) => {
-    if (verb === "list" && !isPresent) throw new Error("no such chain");
-    if (verb === "--file") [installs, isPresent] = [installs + 1, true];
-  });
-  await network.ensure();
-  await network.ensure();
-  isPresent = false;
-  await network.ensure();
-  expect([installs, isPresent]).toEqual([2, true]);
-});
-
 test("saved addresses apply only to their subnet, a damaged file is set aside, and a later format is rejected", async () => {
   const path = scratchFolder();
   const open = (subnet = SUBNET.cidr) =>
@@ -79,3 +69,23 @@ test("saved addresses apply only to their subnet, a damaged file is set aside, a
   writeFileSync(join(path, "docker-addresses"), "weir-docker-addresses 2 ");
   expect(open).toThrow(/move the file away/);
 });
+
+test.skipIf(!IS_LINUX)(
+  "the route and the rules are installed again only when their check fails",
+  async () => {
+    const subnet = parseBridgeSubnet(`127.254.${process.pid % 256}.0/24`) as BridgeSubnet;
+    const programs: string[] = [];
+    const network = new HostNetwork(subnet, async (program) => void programs.push(program));
+    const checked = await listen(
+      `${subnet.gateway}:${RULES_CHECK_PORT}`,
+      { name: "", flag: "" },
+      (socket) => socket.destroy(),
+    );
+    await network.ensure();
+    await network.ensure();
+    await checked.stop();
+    expect(programs.splice(0)).toEqual(["ip", "nft"]);
+    await network.ensure();
+    expect(programs).toEqual(["ip", "nft"]);
+  },
+);

@@ -1,6 +1,8 @@
 import { execFile } from "node:child_process";
+import { connect } from "node:net";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
+import { RULES_CHECK_PORT } from "../../upstreams/core/capture-rules.ts";
 import { systemProgram } from "../../upstreams/io/capture.ts";
 import { bridgeRules, type Redirect, RULES_TABLE } from "../core/bridge-rules.ts";
 import { BRIDGE_NAME, type BridgeSubnet } from "../core/subnet.ts";
@@ -12,6 +14,7 @@ export type NetworkTool = (
   input?: string,
 ) => Promise<void>;
 
+const CHECK_TIMEOUT_MS = 1_000;
 const TOOL_TIMEOUT_MS = 20_000;
 
 export const runNetworkTool: NetworkTool = (program, args, input) =>
@@ -51,10 +54,10 @@ export class HostNetwork {
   /** Installs the route and the rules, or restores them after a firewall reload or a new bridge. @throws MeshError */
   ensure(): Promise<void> {
     return this.#work.run(async () => {
-      await this.#route("replace");
-      await this.#run("nft", ["list", "chain", "inet", RULES_TABLE, "unassigned"]).catch(() => {
+      if (this.#installed === "" || !(await isInForce(this.#subnet))) {
+        await this.#route("replace");
         this.#installed = "";
-      });
+      }
       await this.#install();
     });
   }
@@ -94,4 +97,19 @@ export class HostNetwork {
       "local",
     ]);
   }
+}
+
+/** Checks without starting a process: the connection's source address needs the route, and its destination needs the rules. */
+function isInForce({ gateway, serviceRange }: BridgeSubnet): Promise<boolean> {
+  const [localAddress = ""] = serviceRange.split("/");
+  const socket = connect({
+    host: gateway,
+    port: RULES_CHECK_PORT,
+    localAddress,
+    timeout: CHECK_TIMEOUT_MS,
+  });
+  return new Promise<boolean>((resolve) => {
+    socket.on("connect", () => resolve(true));
+    for (const event of ["error", "timeout"]) socket.on(event, () => resolve(false));
+  }).finally(() => socket.destroy());
 }
