@@ -8,7 +8,7 @@ import { aDockerHost } from "../../support/docker/docker-host.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { SILENT_LOG } from "../../support/identity/secure-cluster.ts";
+import { connectTestApi, SILENT_LOG } from "../../support/identity/secure-cluster.ts";
 import { aControlPlaneServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { runWeirCheck } from "../../support/programs/weir-check.ts";
 import { anInstance } from "../../support/registry/builders.ts";
@@ -87,9 +87,12 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     await agent.stop();
     container.play("exit", "remove");
     const instance = anInstance({ id: saved.instanceId, service: "orders", leaseMs: 300_000 });
-    await cluster
-      .api()
-      .registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+    const member = await cluster.identityIn(`${config().stateDir}/identity`);
+    await connectTestApi(cluster.address, { member }).registry.register({
+      instance,
+      defaults: undefined,
+      leaseToken: new Uint8Array(),
+    });
     await file().save([{ ...saved, registrationId: instance.registrationId }]);
     await lists("a healthy");
     await startAgent();
