@@ -4,14 +4,21 @@ import { parseHostPort } from "../core/host-port.ts";
 
 const DAY_MS = 86_400_000;
 
+const EXAMPLE_DURATIONS_MS = [250, 5_000, 300_000, 3_600_000];
+
 /** A schema that parses a duration such as `5s` to milliseconds, and checks its bounds. */
 export function boundedDuration(bounds: { readonly minMs: number; readonly maxMs: number }) {
-  const error = "must be a duration, such as 250ms, 5s, 5m or 1h";
+  const valid = EXAMPLE_DURATIONS_MS.filter((ms) => ms >= bounds.minMs && ms <= bounds.maxMs);
+  const examples = (valid.length > 0 ? valid : [bounds.minMs])
+    .map((ms) => formatExactDuration(ms))
+    .join(", ")
+    .replace(/, (\w+)$/, " or $1");
+  const error = `must be a duration, such as ${examples}`;
   return z.union([z.string(), z.number()], { error }).transform((text, context) => {
     const ms = parseDuration(String(text).trim()) ?? Number.NaN;
     if (ms >= bounds.minMs && ms <= bounds.maxMs) return ms;
     const range = `${formatExactDuration(bounds.minMs)}..${boundText(bounds.maxMs)}`;
-    context.addIssue(`${text} is not a duration of ${range}; write 250ms, 5s, 5m or 1h`);
+    context.addIssue(`${text} is not a duration of ${range}; write ${examples}`);
     return z.NEVER;
   });
 }
@@ -22,9 +29,13 @@ function boundText(ms: number): string {
 }
 
 /** A schema for `host:port`, such as `127.0.0.1:7400` or `[::1]:7400`. */
-export const addressField = z.string().refine((text) => parseHostPort(text) !== undefined, {
-  error: ({ input }) => `${input} is not an address; write HOST:PORT, for example 127.0.0.1:7400`,
-});
+export const addressField = addressWithExample("127.0.0.1:7400");
+
+export function addressWithExample(example: string): z.ZodString {
+  return z.string().refine((text) => parseHostPort(text) !== undefined, {
+    error: ({ input }) => `${input} is not an address; write HOST:PORT, for example ${example}`,
+  });
+}
 
 export const addressesField = z.preprocess(splitCommas, z.array(addressField).min(1));
 

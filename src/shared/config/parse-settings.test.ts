@@ -51,7 +51,7 @@ describe("settings", () => {
       says: "weir.yaml:2: services[0].timeot: is not a setting; did you mean timeout?",
     },
     { file: "listen: nowhere", says: "weir.yaml:1: listen: nowhere is not an address" },
-    { file: "wait: 5", says: "weir.yaml:1: wait: 5 is not a duration of 1s..1m" },
+    { file: "wait: 5", says: "weir.yaml:1: wait: 5 is not a duration of 1s..1m; write 5s" },
     { file: "wait: 5h", says: "weir.yaml:1: wait: 5h is not a duration" },
     { file: "a: [", says: "weir.yaml:1:5 is not YAML" },
     { file: "- a", says: "must contain settings" },

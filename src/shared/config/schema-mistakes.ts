@@ -76,7 +76,9 @@ export function unknownKeyAdvice(
   if (places.length === 0) return guess === undefined ? `${listed} ${known.join(", ")}` : question;
   const more = places.length > MAX_PLACES ? ", or to another mapping that has this key" : "";
   const move = `move it ${places.slice(0, MAX_PLACES).join(", or ")}${more}`;
-  return guess === undefined ? move : `${question} Otherwise ${move}`;
+  if (guess !== undefined) return `${question} Otherwise ${move}`;
+  // The key may be in the right place under a wrong name, such as `health` for an instance's `probe`.
+  return path.length === 0 ? move : `${move}; the keys allowed here are ${known.join(", ")}`;
 }
 
 /** Counts the levels by which a key would have to move. */

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { z } from "zod";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
+import { alarmSettingsSchema } from "../../../src/apps/control-plane/alarms/settings.ts";
 import { ANY_ENTRY, childSchemasOf } from "../../../src/shared/config/schema-shape.ts";
 import { MeshError } from "../../../src/shared/core/mesh-error.ts";
 import {
@@ -153,6 +154,7 @@ test.each([
     { instances: [{ service: "web", address: "10.0.0.5:8080" }] },
     /^instances.0.address: .*"port: 8080"$/,
   ],
+  [{ instances: [{ service: "web", port: 1, health: "/" }] }, /allowed here are .*probe/],
   [{ instances: [{ service: "web" }] }, /^instances.0.port: is missing/],
   [{ instances: [{ service: "shop_web", port: 1 }] }, /a-z, 0-9/],
   [
@@ -168,4 +170,11 @@ test("an instance's only port needs no name", () => {
     "instances: [{ service: web, ports: [{ port: 1, protocol: grpc }] }]",
   );
   expect(instances[0]?.instance.ports).toEqual([{ name: "http", port: 1, protocol: "grpc" }]);
+});
+
+test("mistakes in email settings get examples that suit email", () => {
+  const { error } = alarmSettingsSchema.safeParse({
+    email: { server: "mail", from: "x", to: "root" },
+  });
+  expect(error?.message).toMatch(/smtp.example.com:587.*must be an email address/s);
 });

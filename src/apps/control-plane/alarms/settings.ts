@@ -1,6 +1,6 @@
 import { z } from "zod";
 import {
-  addressField,
+  addressWithExample,
   boundedDuration,
   flagField,
   wordsField,
@@ -14,6 +14,8 @@ import type { RuleSettings } from "./core/alarm-tracker.ts";
 
 /** The error message does not quote the URL, which often contains a token. */
 const url = z.string().refine(isWebUrl, { error: "is not an address; write https://HOST/PATH" });
+
+const mailbox = z.string().min(3, { error: "must be an email address, such as ops@example.com" });
 
 /** The minimum severity that a channel sends. */
 const severity = enumField(["warning", "error"]);
@@ -47,9 +49,9 @@ export const alarmSettingsSchema = z.object({
   email: z
     .strictObject({
       /** The SMTP server. Port 465 uses implicit TLS; other ports use STARTTLS if the server offers it. */
-      server: addressField,
-      from: z.string().min(3),
-      to: wordsField.pipe(z.array(z.string().min(3)).min(1)),
+      server: addressWithExample("smtp.example.com:587"),
+      from: mailbox,
+      to: wordsField.pipe(z.array(mailbox).min(1)),
       user: z.string().optional(),
       passwordFile: filePathField.optional(),
       /** Defaults to true if a password is set. */
