@@ -33,10 +33,12 @@ groups:
 
   # These alerts fire with the replicas' own alarms, because no fixed range suits both busy and rarely called services. Set
   # their thresholds and delays in the alarms file: docs/tasks/alarms.md.
+  # keep_firing_for bridges the scrapes that fail while a standalone server restarts.
   - name: weir-services
     rules:
       - alert: WeirServiceFailing
         expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-errors"})
+        keep_firing_for: 1m
         labels: { severity: critical }
         annotations:
           cause: >-
@@ -53,6 +55,7 @@ groups:
           max by (cluster, service, by) (
             label_replace(weir_service_alarm_ratio{rule="service-refused"}, "by", "$1", "cause", "refused by (.*)")
           )
+        keep_firing_for: 1m
         labels: { severity: critical }
         annotations:
           cause: >-
@@ -66,6 +69,7 @@ groups:
 
       - alert: WeirRequestsAbandoned
         expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-abandoned"})
+        keep_firing_for: 1m
         labels: { severity: warning }
         annotations:
           cause: >-
@@ -78,6 +82,7 @@ groups:
 
       - alert: WeirConnectionsDropped
         expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-drops-connections"})
+        keep_firing_for: 1m
         labels: { severity: warning }
         annotations:
           cause: >-
@@ -90,6 +95,7 @@ groups:
 
       - alert: WeirServiceUnknown
         expr: max by (cluster, name) (label_replace(weir_service_alarm_ratio{rule="service-unknown"}, "name", "$1", "service", "(.*)"))
+        keep_firing_for: 1m
         labels: { severity: critical }
         annotations:
           summary: "Clients call {{ $labels.name }}, which is not a registered service"
@@ -99,6 +105,7 @@ groups:
 
       - alert: WeirServiceSlow
         expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-slow"})
+        keep_firing_for: 1m
         labels: { severity: warning }
         annotations:
           cause: >-
@@ -111,6 +118,7 @@ groups:
 
       - alert: WeirServiceEmpty
         expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-without-endpoints"})
+        keep_firing_for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.service }} has no healthy instance"
@@ -120,6 +128,7 @@ groups:
 
       - alert: WeirRouteFailing
         expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-route-fails"})
+        keep_firing_for: 1m
         labels: { severity: critical }
         annotations:
           summary: "The Route of {{ $labels.service }} sends requests to a destination that does not exist"
@@ -127,6 +136,7 @@ groups:
 
       - alert: WeirServicePortClosed
         expr: max by (cluster, service) (weir_service_alarm_ratio{rule="service-port-closed"})
+        keep_firing_for: 1m
         labels: { severity: critical }
         annotations:
           summary: "A local port for {{ $labels.service }} refuses connections although the service has healthy instances"

@@ -1,6 +1,7 @@
-import { isName, type ServiceKey, serviceKey } from "../../shared/core/names.ts";
+import { isName, type ServiceKey, serviceKey, splitServiceKey } from "../../shared/core/names.ts";
 import { BoundedTable } from "./bounded-table.ts";
-import { MAX_EVENT_PAUSE_MS, RecurringEvent } from "./health/recurring-event.ts";
+import { MIN_FAILURES } from "./health/failure-evidence.ts";
+import { type EventSeries, MAX_EVENT_PAUSE_MS, RecurringEvent } from "./health/recurring-event.ts";
 import { ALARM_WINDOW_MS } from "./stats-windows.ts";
 import { EMPTY_OUTBOUND, type OutboundTraffic } from "./traffic-report.ts";
 
@@ -20,6 +21,11 @@ export interface UnknownServiceCalls {
   /** The calls in the whole mesh since they began, or 0 if they have stopped. */
   readonly recentCount: number;
   /** The most recent calling service with a valid name, or `""`. */
+  readonly source: string;
+}
+
+export interface UnknownNameSeries extends EventSeries {
+  readonly name: string;
   readonly source: string;
 }
 
@@ -54,14 +60,33 @@ export class UnknownServiceTracker {
   }
 
   calls(nowMs: number): UnknownServiceCalls[] {
-    return [...this.#named.entries(), [OTHER_SERVICES_LABEL, this.#other] as const].map(
-      ([name, { total, source, recent }]) => ({
-        name: name as UnknownServiceCalls["name"],
-        total,
-        recentCount: recent.isOngoing(ALARM_WINDOW_MS, nowMs) ? recent.count : 0,
-        source,
-      }),
-    );
+    return this.#rows().map(([name, { total, source, recent }]) => ({
+      name: name as UnknownServiceCalls["name"],
+      total,
+      recentCount: recent.isOngoing(ALARM_WINDOW_MS, nowMs) ? recent.count : 0,
+      source,
+    }));
+  }
+
+  /** Returns the names that are still being called, and have had enough calls for an alarm. */
+  ongoing(nowMs: number): UnknownNameSeries[] {
+    return this.#rows()
+      .filter(
+        ([, { recent }]) =>
+          recent.count >= MIN_FAILURES && recent.isOngoing(ALARM_WINDOW_MS, nowMs),
+      )
+      .map(([name, { source, recent }]) => ({ name, source, ...recent.series(nowMs) }));
+  }
+
+  /** Continues the count of a peer or of an earlier process, unless this process has seen enough calls itself. */
+  adopt({ name, source, ...series }: UnknownNameSeries, nowMs: number): void {
+    const row =
+      name === OTHER_SERVICES_LABEL
+        ? this.#other
+        : this.#rowOf(splitServiceKey(name as ServiceKey), nowMs);
+    if (row.recent.count >= MIN_FAILURES) return;
+    row.recent.adopt(series, nowMs);
+    row.source ||= source;
   }
 
   forgetSilent(nowMs: number): void {
@@ -69,7 +94,14 @@ export class UnknownServiceTracker {
     this.#named.expire(nowMs - (isFull ? FORGET_AFTER_MS : MAX_EVENT_PAUSE_MS));
   }
 
-  #rowOf({ namespace, service }: OutboundTraffic, nowMs: number): Row {
+  #rows(): (readonly [name: string, row: Row])[] {
+    return [...this.#named.entries(), [OTHER_SERVICES_LABEL, this.#other]];
+  }
+
+  #rowOf(
+    { namespace, service }: Pick<OutboundTraffic, "namespace" | "service">,
+    nowMs: number,
+  ): Row {
     if (!isName(namespace) || !isName(service)) return this.#other;
     return this.#named.use(serviceKey(namespace, service), () => new Row(), nowMs) ?? this.#other;
   }

@@ -68,9 +68,13 @@ export async function startAlertPrometheus(
 ): Promise<Prometheus> {
   const shipped = readFileSync(repositoryFile("packaging/prometheus/alerts.yml"), "utf8");
   const document = parse(shipped.replaceAll("[5m]", `[${MAX_FOR_SECONDS}s]`)) as {
-    readonly groups: readonly { readonly rules: { readonly alert?: string; for?: string }[] }[];
+    readonly groups: readonly {
+      readonly rules: { readonly alert?: string; for?: string; keep_firing_for?: string }[];
+    }[];
   };
   for (const rule of document.groups.flatMap(({ rules }) => rules)) {
+    // These runs wait for each alert to end, so the delay would only slow them down.
+    delete rule.keep_firing_for;
     if (rule.for !== undefined) rule.for = `${LONGER_S[rule.alert ?? ""] ?? MAX_FOR_SECONDS}s`;
   }
   const rules = join(stage.directory, "alerts.yml");

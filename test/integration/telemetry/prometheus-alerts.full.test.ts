@@ -258,6 +258,25 @@ describe.skipIf(findPrometheus("promtool") === undefined)("promtool", () => {
     expect(promtool("test", "rules", path)).toBe("");
   });
 
+  test("a service alert keeps firing while the server restarts, and ends after its alarm", () => {
+    const expr = 'count(ALERTS{alertname="WeirServiceFailing",alertstate="firing"})';
+    const series = 'weir_service_alarm_ratio{rule="service-errors",service="s"}';
+    const restart = {
+      interval: "15s",
+      input_series: [{ series, values: "1 1 stale _ 1 stale" }],
+      promql_expr_test: [
+        { expr, eval_time: "45s", exp_samples: [{ labels: "{}", value: 1 }] },
+        { expr, eval_time: "3m", exp_samples: [] },
+      ],
+    };
+    const path = join(scratchFolder(), "restart.yml");
+    writeFileSync(
+      path,
+      JSON.stringify({ rule_files: [ALERTS], evaluation_interval: "15s", tests: [restart] }),
+    );
+    expect(promtool("test", "rules", path)).toBe("");
+  });
+
   test("Grafana's stat panels count each request once, and show 0 when there is no data", () => {
     const busy = {
       'weir_service_instances{service="s",state="healthy"}': "2",

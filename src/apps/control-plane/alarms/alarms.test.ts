@@ -17,6 +17,7 @@ import { StateFiles } from "../state-files.ts";
 import type { AlarmChannel, SendResult } from "./alarm-channel.ts";
 import { AlarmMonitor, type AlarmsOptions } from "./alarms.ts";
 import type { AlarmNotice } from "./core/alarm.ts";
+import { decodeAlarms } from "./shared-alarms.ts";
 
 /** A fake channel. It fails once for each entry in `failures`, and then records the notifications. */
 class TestChannel implements AlarmChannel {
@@ -101,7 +102,8 @@ test("a restarted replica resolves its earlier alarms without sending them again
   report(former, "unhealthy", 1);
   await pass(clock, 60_000);
   end();
-  await waitUntil(() => expect(memory.load()).toBeDefined());
+  const saved = () => decodeAlarms(memory.load() ?? new Uint8Array());
+  await waitUntil(() => expect(saved()?.told?.get(channel.name)).toHaveLength(1));
   const plane = aControlPlane(clock);
   report(plane, "unhealthy", 1);
   watchOver(plane, channel, { clock, memory });

@@ -33,6 +33,9 @@ const HEARD_FOR_MS = 4 * POLL_MS;
 /** How often an ongoing incident is saved again. The saved time of its last failure decides when it expires. */
 const INCIDENT_SAVE_MS = 600_000;
 
+/** How often ongoing calls to an unknown name are saved again. They count as ended after two minutes at the earliest. */
+const UNKNOWN_NAME_SAVE_MS = 60_000;
+
 const OWN_RULES = new Set(ALARM_RULES.filter(({ isOwn }) => isOwn).map(({ id }) => id));
 
 const NOTHING = { replica: "", problems: [], missing: [], present: [], departed: [] };
@@ -89,6 +92,8 @@ export class AlarmMonitor {
   #saved = "";
   #ownProblems: readonly AlarmProblem[] = [];
   #hasPolled = false;
+  /** Whether the state file lists service problems, and must therefore be rewritten when they end. */
+  #hasSavedProblems = false;
   isSending = false;
 
   constructor(options: AlarmsOptions) {
@@ -152,7 +157,12 @@ export class AlarmMonitor {
     const saved = kept && decodeAlarms(kept);
     this.#toldBefore = saved?.told;
     this.#incidents = saved?.incidents ?? [];
-    if (this.#options.peers === undefined) this.#traffic.adopt(this.#incidents);
+    this.#hasSavedProblems = Boolean(saved?.incidents ?? saved?.unknownNames ?? saved?.firing);
+    this.#traffic.adoptUnknownNames(saved?.unknownNames);
+    if (this.#options.peers === undefined) {
+      this.#traffic.adopt(this.#incidents);
+      for (const alarm of saved?.firing ?? []) this.#tracker.adopt(alarm, clock.nowMs());
+    }
     const stopObserving = this.#traffic.start();
     const unsubscribe = this.#topic.subscribe((message) => this.#hear(fromAlarmsMessage(message)));
     const end = repeatEvery(clock, POLL_MS, () => this.#poll());
@@ -195,9 +205,18 @@ export class AlarmMonitor {
   }
 
   #pollIncidents(): void {
-    const hadIncidents = this.#incidents.length > 0;
     this.#incidents = this.#traffic.poll();
-    if (hadIncidents || this.#incidents.length > 0) this.#save(this.#toldBefore ?? this.#told);
+    const hasProblems = [this.#incidents, this.#traffic.unknownNames(), this.#alarmsToSave].some(
+      ({ length }) => length > 0,
+    );
+    if (hasProblems || this.#hasSavedProblems) this.#save(this.#toldBefore ?? this.#told);
+    this.#hasSavedProblems = hasProblems;
+  }
+
+  /** A standalone server continues its service alarms after a restart. In a cluster, the peers keep them firing. */
+  get #alarmsToSave(): Alarm[] {
+    if (this.#options.peers !== undefined) return [];
+    return this.alarms.filter(({ rule }) => rule.startsWith("service-"));
   }
 
   /** Adopts the previous sender's alarms when this replica becomes the sender. */
@@ -216,10 +235,18 @@ export class AlarmMonitor {
     }
   }
 
-  #hear({ replica, problems, told, incidents = [], ...agents }: SharedAlarmState): void {
+  #hear({
+    replica,
+    problems,
+    told,
+    incidents = [],
+    unknownNames,
+    ...agents
+  }: SharedAlarmState): void {
     const nowMs = this.#options.clock.nowMs();
     this.#heard.set(replica, { atMs: nowMs, problems });
     this.#traffic.adopt(incidents);
+    this.#traffic.adoptUnknownNames(unknownNames);
     this.#missing.applyPeerReport(agents, nowMs);
     if (told === undefined) return;
     if (this.isSending) this.#adopt(told, nowMs);
@@ -235,7 +262,11 @@ export class AlarmMonitor {
   #save(told: ReadonlyMap<string, readonly Alarm[]>): void {
     const { memory, log } = this.#options;
     const incidents = this.#incidents;
+    const unknownNames = this.#traffic.unknownNames();
+    const firing = this.#alarmsToSave;
     const keys = JSON.stringify([
+      firing.map(alarmKey),
+      unknownNames.map((one) => [one.name, Math.floor(one.lastCallAtMs / UNKNOWN_NAME_SAVE_MS)]),
       Array.from(told, ([name, alarms]) => [name, alarms.map(alarmKey)]),
       incidents.map((one) => [
         one.service,
@@ -245,7 +276,7 @@ export class AlarmMonitor {
     ]);
     if (memory === undefined || keys === this.#saved) return;
     this.#saved = keys;
-    const body = jsonBytes(toAlarmsMessage({ ...NOTHING, told, incidents }));
+    const body = jsonBytes(toAlarmsMessage({ ...NOTHING, told, incidents, unknownNames, firing }));
     memory.save(body).catch((error: unknown) => {
       log.warn(
         { err: error },
@@ -262,6 +293,7 @@ export class AlarmMonitor {
       replica,
       problems: this.#ownProblems,
       incidents: this.#incidents,
+      unknownNames: this.#traffic.unknownNames(),
       ...this.#missing.report(clock.nowMs()),
       ...(isTelling && { told: this.#told }),
     });

@@ -2,7 +2,12 @@ import { z } from "zod";
 import { fromJsonBytes } from "../topic.ts";
 import { type Alarm, type AlarmProblem, alarmKey } from "./core/alarm.ts";
 import type { MissingAgentsReport } from "./core/missing-agents.ts";
-import { type SharedIncident, sharedIncidentSchema } from "./traffic-incidents.ts";
+import {
+  type SharedIncident,
+  type SharedUnknownName,
+  sharedIncidentSchema,
+  sharedUnknownNameSchema,
+} from "./traffic-incidents.ts";
 
 /** Keeps a message well below NATS's size limit. Alarms over this count may be resent after a leader change. */
 const MAX_ITEMS = 200;
@@ -27,6 +32,8 @@ export const alarmsSchema = z.object({
   present: z.array(z.string()),
   departed: z.array(z.object({ id: z.string(), agoMs: z.number() })).optional(),
   incidents: z.array(sharedIncidentSchema).optional(),
+  unknownNames: z.array(sharedUnknownNameSchema).optional(),
+  firing: z.array(alarm).optional(),
   alarms: z.array(alarm),
   told: z.record(z.string(), z.array(z.string())).optional(),
 });
@@ -36,6 +43,9 @@ export interface SharedAlarmState extends MissingAgentsReport {
   /** Problems that only this replica sees. */
   readonly problems: readonly AlarmProblem[];
   readonly incidents?: readonly SharedIncident[] | undefined;
+  readonly unknownNames?: readonly SharedUnknownName[] | undefined;
+  /** The active alarms about services, whether or not a channel has sent them. Only the state file has this field. */
+  readonly firing?: readonly Alarm[] | undefined;
   /** The alarms that each channel has sent. Only the sending replica sets this field. */
   readonly told?: ReadonlyMap<string, readonly Alarm[]>;
 }
@@ -45,6 +55,8 @@ export type AlarmsMessage = z.infer<typeof alarmsSchema>;
 export function toAlarmsMessage({
   told,
   incidents = [],
+  unknownNames = [],
+  firing = [],
   ...shared
 }: SharedAlarmState): AlarmsMessage {
   const alarms = new Map([...(told?.values() ?? [])].flat().map((one) => [alarmKey(one), one]));
@@ -56,6 +68,8 @@ export function toAlarmsMessage({
     present: shared.present.slice(0, MAX_ITEMS),
     ...(shared.departed.length > 0 && { departed: shared.departed.slice(0, MAX_ITEMS) }),
     ...(incidents.length > 0 && { incidents: incidents.slice(0, MAX_ITEMS) }),
+    ...(unknownNames.length > 0 && { unknownNames: [...unknownNames] }),
+    ...(firing.length > 0 && { firing: firing.slice(0, MAX_ITEMS) }),
     alarms: [...alarms.values()].slice(0, MAX_ITEMS),
     ...(keys && { told: Object.fromEntries(keys) }),
   };

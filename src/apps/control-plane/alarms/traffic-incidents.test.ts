@@ -13,10 +13,12 @@ import {
   equalLatencies,
 } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { ALARMS_FILE } from "../../../shared/files/formats.ts";
+import { EMPTY_OUTBOUND } from "../../../telemetry/core/traffic-report.ts";
 import type { ControlPlane } from "../start.ts";
 import { StateFiles } from "../state-files.ts";
 import { alarmPages } from "./alarm-views.ts";
 import { AlarmMonitor, type AlarmsOptions } from "./alarms.ts";
+import { decodeAlarms } from "./shared-alarms.ts";
 import { TrafficIncidentMonitor } from "./traffic-incidents.ts";
 
 function monitor(plane: ControlPlane, more: Pick<AlarmsOptions, "clock"> & Partial<AlarmsOptions>) {
@@ -111,4 +113,48 @@ test("a replica that restarts with a higher latency threshold does not continue 
     return restarted.poll().length;
   });
   expect(adoptedCounts).toEqual([1, 0]);
+});
+
+function callMisspeltName({ traffic }: ControlPlane, count: number) {
+  const calls = { ...EMPTY_OUTBOUND, namespace: "default", service: "odrers", unavailable: count };
+  traffic.store.unknown.record(calls, true, traffic.clock.nowMs());
+}
+
+test("the alarm for a rarely called unknown name fires throughout a restart, and ends when the calls stop", async () => {
+  const clock = new FakeClock();
+  const memory = new StateFiles(scratchFolder(), quietLog).document("alarms", ALARMS_FILE);
+  const former = aControlPlane(clock);
+  const { stop } = monitor(former, { clock, memory });
+  for (let i = 0; i < 5; i++) {
+    callMisspeltName(former, 1);
+    clock.advance(180_000);
+  }
+  stop();
+  const savedAlarms = () => decodeAlarms(memory.load() ?? new Uint8Array())?.firing;
+  await waitUntil(() => expect(savedAlarms()).toHaveLength(1));
+  const { page, metrics } = monitor(aControlPlane(clock), { clock, memory });
+  for (const stepMs of [0, 5_000, 180_000]) {
+    clock.advance(stepMs);
+    expect(page().alarms).toMatchObject([{ subject: "odrers", isPresent: true }]);
+    expect(metrics()).toContain('weir_service_alarm_ratio{rule="service-unknown"');
+  }
+  clock.advance(300_000);
+  expect(page().alarms).toEqual([]);
+  await waitUntil(() => expect(savedAlarms()).toBeUndefined());
+});
+
+test("a replica learns of calls to an unknown name from its peer, and the exchange does not prolong them", async () => {
+  const pair = new ReplicaPair();
+  const replicas = ["one", "two"].map((replicaId) => {
+    const cluster = pair.join(replicaId);
+    const plane = aControlPlane(pair.clock, { replicaId, cluster });
+    monitor(plane, { clock: pair.clock, peers: cluster });
+    if (replicaId === "one") callMisspeltName(plane, 7);
+    return plane.traffic.store.unknown;
+  });
+  const counts = () => replicas.map((one) => one.calls(pair.clock.nowMs())[0]?.recentCount);
+  await pair.pass(15_000);
+  expect(counts()).toEqual([7, 7]);
+  await pair.pass(110_000);
+  expect(counts()).toEqual([0, 0]);
 });

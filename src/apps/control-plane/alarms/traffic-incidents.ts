@@ -28,6 +28,18 @@ export const sharedIncidentSchema = z
 
 export type SharedIncident = z.infer<typeof sharedIncidentSchema>;
 
+/** The calls to a name that no service has, as replicas share and save them. */
+export const sharedUnknownNameSchema = z.object({
+  name: z.string(),
+  source: z.string(),
+  count: z.number(),
+  usualPauseMs: z.number(),
+  /** In milliseconds since 1970. */
+  lastCallAtMs: z.number(),
+});
+
+export type SharedUnknownName = z.infer<typeof sharedUnknownNameSchema>;
+
 /**
  * Feeds a replica's traffic to `MeshHealth`, and imports and exports its incidents. Without the import, a restarted
  * replica would consider a rarely called service healthy until enough requests have failed again.
@@ -66,6 +78,22 @@ export class TrafficIncidentMonitor {
       ...(incident.symptom === "slow" && { aboveMs: this.health.thresholds.slow }),
       lastFailureAtMs: Math.round(wallMs - sinceLastFailureMs),
     }));
+  }
+
+  unknownNames(): SharedUnknownName[] {
+    return this.#plane.traffic.store.unknown
+      .ongoing(this.#clock.nowMs())
+      .map(({ sinceLastMs, ...calls }) => ({
+        ...calls,
+        lastCallAtMs: Math.round(this.#clock.wallMs() - sinceLastMs),
+      }));
+  }
+
+  adoptUnknownNames(shared: readonly SharedUnknownName[] = []): void {
+    for (const { lastCallAtMs, ...calls } of shared) {
+      const sinceLastMs = Math.max(0, this.#clock.wallMs() - lastCallAtMs);
+      this.#plane.traffic.store.unknown.adopt({ ...calls, sinceLastMs }, this.#clock.nowMs());
+    }
   }
 
   adopt(shared: readonly SharedIncident[]): void {

@@ -4,6 +4,13 @@ export const MAX_EVENT_PAUSE_MS = 90 * 60_000;
 /** A series has stopped when the current pause is this many times longer than its usual pause. */
 const PAUSE_FACTOR = 3;
 
+/** The state of a series in a form that another process can continue. */
+export interface EventSeries {
+  readonly count: number;
+  readonly sinceLastMs: number;
+  readonly usualPauseMs: number;
+}
+
 /**
  * Tells a pause between events from their end. It serves faults whose repair produces no successful request, such as
  * calls to a misspelt name.
@@ -24,6 +31,22 @@ export class RecurringEvent {
     [this.#longestPauseMs = 0, this.#usualPauseMs = 0] = pauses.sort((a, b) => b - a);
     this.count = isNewSeries ? count : this.count + count;
     this.lastAtMs = nowMs;
+  }
+
+  series(nowMs: number): EventSeries {
+    return {
+      count: this.count,
+      sinceLastMs: nowMs - this.lastAtMs,
+      usualPauseMs: this.#usualPauseMs,
+    };
+  }
+
+  /** Continues a series that began before this process started. */
+  adopt({ count, sinceLastMs, usualPauseMs }: EventSeries, nowMs: number): void {
+    this.count = count;
+    this.lastAtMs = Math.max(this.lastAtMs, nowMs - sinceLastMs);
+    this.#longestPauseMs = usualPauseMs;
+    this.#usualPauseMs = usualPauseMs;
   }
 
   /** @param minPauseMs the shortest pause that ends a series */

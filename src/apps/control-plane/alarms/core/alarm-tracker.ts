@@ -85,6 +85,8 @@ export class AlarmTracker<Facts> {
   /** Returns the problems in `facts` without recording them. */
   preview(facts: Facts): AlarmTracker<Facts>["problems"] {
     const tracker = new AlarmTracker(this.#options);
+    // The earlier time marks an active alarm as ended unless `facts` still show its problem.
+    for (const alarm of this.alarms) tracker.adopt(alarm, -1);
     tracker.observe(tracker.judge(facts), 0, 0);
     return tracker.problems;
   }
