@@ -24,6 +24,7 @@ import type { Guard } from "../rights/guard.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
 import { guardBypassWarnings } from "./core/bypassed-guards.ts";
 import {
+  meshHostWarnings,
   placeholderWarnings,
   scopeSyntaxWarnings,
   shadowedPageWarnings,
@@ -125,7 +126,12 @@ export function routeAccess(
         warnings.length > MAX_WARNINGS ? [`${warnings.length - MAX_WARNINGS} more warnings`] : [];
       const others = watches.peers().filter((peer) => peer.replicaId !== replicaId);
       return {
-        warnings: [...bypassWarnings(rules), ...warnings.slice(0, MAX_WARNINGS), ...more],
+        warnings: [
+          ...bypassWarnings(rules),
+          ...meshHostWarnings(rules),
+          ...warnings.slice(0, MAX_WARNINGS),
+          ...more,
+        ],
         otherReplicas: others.map(({ address }) => address),
       };
     },

@@ -2,6 +2,7 @@
 import { SPACE_SEPARATED_CLAIMS } from "../../../../proxy/core/token-claims.ts";
 import { renderErrorPage } from "../../../../routing/core/error-pages.ts";
 import type { ClaimRequirement, ClaimValue } from "../../../../routing/core/filter-spec.ts";
+import { MESH_DOMAIN } from "../../../../routing/core/match.ts";
 import { commonHost, compileMatch } from "../../../../routing/core/request-match.ts";
 import { guardName, type SpecValueParsers } from "../../../../routing/core/route-spec.ts";
 import { normalizeMatch } from "../../../../routing/core/rule-path.ts";
@@ -27,6 +28,18 @@ export function unservedHostWarnings(
           `guard ${guardName(guard, i)} protects the host ${host}, which no rule serves; check its spelling`,
       ),
   );
+}
+
+/** A service has several mesh names, and other Routes forward their own host, so a guard for one name is easy to avoid. */
+export function meshHostWarnings({ spec }: ServiceRules): string[] {
+  return (spec.guards ?? []).flatMap((guard, i) => {
+    const match = guard.matches?.find(({ host }) =>
+      host?.toLowerCase().endsWith(`.${MESH_DOMAIN}`),
+    );
+    return match === undefined
+      ? []
+      : `guard ${guardName(guard, i)} matches the host ${match.host}, so it misses requests that use another name of the service or come through another Route; remove the host from the match`;
+  });
 }
 
 /** A required scope with a space never matches, because a token's scopes are split at spaces. */

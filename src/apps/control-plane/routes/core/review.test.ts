@@ -5,6 +5,7 @@ import { SPEC_VALUE_PARSERS } from "../../../../routing/schema/route-schema.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { serviceKey } from "../../../../shared/core/names.ts";
 import {
+  meshHostWarnings,
   placeholderWarnings,
   scopeSyntaxWarnings,
   shadowedPageWarnings,
@@ -154,3 +155,16 @@ test("unknown placeholders in error pages cause a warning", () => {
     expect.stringContaining("page 2 sends {{ status }}, {{requestId}} as text"),
   ]);
 });
+
+test.each([
+  ["orders.weir", 1],
+  ["orders.default.weir", 1],
+  ["admin.test", 0],
+  [undefined, 0],
+])(
+  "a Route review warns about a guard that depends on a mesh name (host %s, warnings: %i)",
+  (host, count) => {
+    const guards = [{ matches: [{ host, path: { prefix: "/a" } }], networks: { allow: [] } }];
+    expect(meshHostWarnings(rulesOf("orders", { guards }))).toHaveLength(count);
+  },
+);
