@@ -68,10 +68,10 @@ function RulesTable({
   rows: readonly Row[];
 }) {
   if (rows.length === 0) return null;
-  const cell = (lines: readonly string[]) =>
+  const cell = (lines: readonly string[], column: number) =>
     h(
       "td",
-      {},
+      { "data-label": column === 0 ? "Applies to" : effect },
       lines.map((line) => h("div", {}, line)),
     );
   return h("section", { class: "routes" }, [
