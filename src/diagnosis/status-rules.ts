@@ -52,7 +52,7 @@ export const STATUS_RULES: readonly DiagnosisRule[] = [
       facts.reported?.unknownNames
         .map(({ service, count, source }) => ({
           subject: subjectOf(service),
-          what: `${formatCountOf(count, "call")} failed within two minutes because no service has the name.${source && ` One caller is ${source}.`}`,
+          what: `${formatCountOf(count, "call")} failed recently because no service has the name.${source && ` One caller is ${source}.`}`,
           fix: `${weirCommand(facts, "services")}    # correct the name at the caller, or start the service`,
         }))
         .filter(

@@ -45,6 +45,6 @@ export function instancesOf(
 export function unknownServiceError(key: ServiceKey): MeshError {
   return new MeshError(
     "SERVICE_NOT_FOUND",
-    `no instance has ever registered for ${key}; \`weir services\` lists the services that exist`,
+    `no instance is registered for ${key}; \`weir services\` lists the services that exist`,
   );
 }

@@ -126,7 +126,7 @@ function sayProblems(
     terminal.say(`agent ${agentId} refuses connections at ${address}: ${reason}`);
   for (const { service, count, source } of reported?.unknownNames ?? [])
     terminal.say(
-      `${formatCountOf(count, "call")} to ${service} failed within two minutes${source && `; one caller is ${source}`}`,
+      `${formatCountOf(count, "call")} to ${service} failed recently${source && `; one caller is ${source}`}`,
     );
 }
 

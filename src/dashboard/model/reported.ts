@@ -47,7 +47,7 @@ export function callerProblems({
         urgency: "warning",
         kind: "Unknown name",
         subject: service,
-        cause: `${formatCount(count, "call")} failed within two minutes${source && `; one caller is ${source}`}`,
+        cause: `${formatCount(count, "call")} failed recently${source && `; one caller is ${source}`}`,
       }),
     ),
     ...saveErrors.map(

@@ -17,7 +17,14 @@ export function errorCodeAndMessage(error: unknown): {
   const first = error instanceof AggregateError ? error.errors[0] : undefined;
   const message =
     explainSocketShortage(error, code) ?? (first instanceof Error ? first : error).message;
-  return { code, message: message === "" ? error.name : message };
+  return { code, message: message === "" ? error.name : explainPlaintextReply(message) };
+}
+
+/** Replaces OpenSSL's report of a plaintext reply to a TLS handshake, which does not name that cause. */
+function explainPlaintextReply(message: string): string {
+  return /SSL routines:\w*:(wrong version number|packet length too long)/.test(message)
+    ? "the port does not use TLS"
+    : message;
 }
 
 export function classifyConnectError(error: unknown): "connect-failed" | "no-socket" {

@@ -27,7 +27,9 @@ export const httpProber: Prober<HttpProbeTarget> = {
       probe.on("response", ({ statusCode = 0, headers: { location } }) => {
         const ok = isHealthyStatus(statusCode, target.statuses);
         const asked = ok || authority === undefined ? "" : ` to Host: ${authority}`;
-        settle(ok, `${method} ${path} answered ${statusCode}${asked}`, {
+        // The result is logged, and a query may contain a secret.
+        const [pathOnly] = path.split("?");
+        settle(ok, `${method} ${pathOnly} answered ${statusCode}${asked}`, {
           status: statusCode,
           location,
         });

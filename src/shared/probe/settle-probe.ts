@@ -1,5 +1,5 @@
 import { startPeerTimeout } from "../core/peer-timeout.ts";
-import { explainSocketShortage } from "../network/error-text.ts";
+import { errorCodeAndMessage, explainSocketShortage } from "../network/error-text.ts";
 import { systemClock } from "../timing/system-clock.ts";
 import type { ProbeResult } from "./prober.ts";
 
@@ -67,7 +67,11 @@ function describeFailure(error: unknown): string {
       return "connection refused: nothing listens there";
     case "ECONNRESET":
       return "the connection was reset before an answer";
+    case "ERR_HTTP2_ERROR":
+      return `not a plaintext gRPC server: the response is not valid HTTP/2 (${error.message})`;
     default:
-      return error.message === "" ? String(code ?? error.name) : error.message;
+      return error.message === ""
+        ? String(code ?? error.name)
+        : errorCodeAndMessage(error).message.trim();
   }
 }

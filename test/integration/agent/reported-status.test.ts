@@ -102,5 +102,5 @@ test("`weir endpoints` gives the reason that an application passed to the librar
   );
   const endpoints = (name: string) => new WeirProcess(["endpoints", name, "--server", address]);
   await endpoints("orders").line(/one is unhealthy: the cache is cold/);
-  await endpoints("odrers").line(/1 call to default.odrers failed/);
+  await endpoints("odrers").line(/1 call to default.odrers failed recently/);
 });

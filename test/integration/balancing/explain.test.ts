@@ -179,7 +179,7 @@ test("weir explain and weir top report each failure with advice and a specific e
   const { adminAddress } = await anAgent(controlPlane.address, "subscribe: [orders]");
   const closed = `127.0.0.1:${await freePort()}`;
   const cases = [
-    { args: ["missing"], exit: 3, says: /no instance has ever registered for default\/missing/ },
+    { args: ["missing"], exit: 3, says: /no instance is registered for default\/missing/ },
     {
       args: ["missing", "--agent", adminAddress],
       exit: 3,

@@ -255,3 +255,38 @@ test.each([
   const target = { kind: "http", host, port, path: "/", statuses } as const;
   expect(await httpProber.probe(target, PATIENT_MS, never())).toMatchObject({ ok });
 });
+
+describe("the result of a failed probe of a plaintext HTTP/1.1 server", () => {
+  const aFailingServer = () =>
+    listen(
+      createTcpServer((socket) => {
+        socket.on("error", () => undefined);
+        socket.once("data", () =>
+          socket.write("HTTP/1.1 503 Service Unavailable\r\ncontent-length: 0\r\n\r\n"),
+        );
+      }),
+    );
+
+  test.each([
+    [{ path: "/healthz?key=secret" }, "GET /healthz answered 503"],
+    [{ path: "/", tls: { serverName: host, isTrusted: true } }, "the port does not use TLS"],
+  ])("an HTTP probe with %j reports: %s", async (settings, detail) => {
+    const { port } = await aFailingServer();
+    const result = await httpProber.probe(
+      { kind: "http", host, port, ...settings },
+      PATIENT_MS,
+      never(),
+    );
+    expect(result).toMatchObject({ ok: false, detail });
+  });
+
+  test("a gRPC probe names the protocol mismatch", async () => {
+    const { port } = await aFailingServer();
+    const result = await grpcProber.probe(
+      { kind: "grpc", host, port, service: "" },
+      PATIENT_MS,
+      never(),
+    );
+    expect(result.detail).toContain("not a plaintext gRPC server");
+  });
+});

@@ -86,7 +86,7 @@ test("the explain page fails with a specific error for an invalid query or unkno
   expect(ask("default/films")).toThrow(/knows no service default\/films: .*first request/);
   expect(ask(NAME)).toThrow("no control plane has told it yet");
   table.apply({ ...EMPTY_SNAPSHOT, kind: "absent", exists: false }, TEST_EPOCH);
-  expect(ask(NAME)).toThrow("no instance of it was ever registered");
+  expect(ask(NAME)).toThrow("no instance of it is registered");
   table.apply(aSnapshot([ENDPOINT_A], { version: 2 }), TEST_EPOCH);
   expect(ask(NAME, "")).toThrow("key: is empty");
   expect(ask(NAME, "10.0.0.1")).toThrow("balanced by round_robin");

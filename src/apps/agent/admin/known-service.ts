@@ -21,7 +21,7 @@ export function requireKnownService(
     );
   }
   if (entry.origin === "waiting") throw unknown(name, "no control plane has told it yet");
-  if (!entry.exists) throw unknown(name, "no instance of it was ever registered");
+  if (!entry.exists) throw unknown(name, "no instance of it is registered");
   return entry;
 }
 

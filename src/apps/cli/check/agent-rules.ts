@@ -175,7 +175,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
         .map(({ key, detail }) => ({
           subject: key,
           what: `The instance's health check fails${detail === "" ? "" : `: ${detail}`}.`,
-          fix: "probe: { http: /healthz }    # the application must respond with 200: curl -v http://127.0.0.1:PORT/healthz",
+          fix: "probe: { ... }    # repair the application, or correct its health check in this setting or in --health",
         })),
     ),
   },

@@ -84,7 +84,7 @@ export const UpdateKind = {
   UPDATE_KIND_DELTA: 3,
   /** UPDATE_KIND_SNAPSHOT - The update contains the complete set of endpoints, possibly split into chunks. */
   UPDATE_KIND_SNAPSHOT: 4,
-  /** UPDATE_KIND_ABSENT - The service has no endpoints. The field `exists` shows whether an instance has ever registered. */
+  /** UPDATE_KIND_ABSENT - The service has no endpoints. The field `exists` shows whether the control plane knows it. */
   UPDATE_KIND_ABSENT: 5,
   UNRECOGNIZED: -1,
 } as const;
@@ -529,7 +529,7 @@ export interface ResourceUpdate {
    * merge the update into the cache and keep endpoints that the update merely omits.
    */
   settled: boolean;
-  /** For an ABSENT update, whether an instance has ever registered for the service. */
+  /** For an ABSENT update, whether the control plane knows the service. */
   exists: boolean;
   /** For a SERVICE update, the service record. */
   serviceRecord:
@@ -3890,7 +3890,7 @@ export const DiscoveryServiceService = {
   /**
    * Returns the current endpoints of a service.
    *
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service.
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if the control plane does not know the service.
    */
   resolve: {
     path: "/weir.v1.DiscoveryService/Resolve" as const,
@@ -3905,7 +3905,7 @@ export const DiscoveryServiceService = {
    * Explains how requests would be distributed over the endpoints of a service. The result assumes an agent with
    * default settings that has not sent any requests yet.
    *
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service. INVALID_ARGUMENT if `key`
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if the control plane does not know the service. INVALID_ARGUMENT if `key`
    * is set but the service's load balancing policy does not use a key.
    */
   explain: {
@@ -3936,14 +3936,14 @@ export interface DiscoveryServiceServer extends UntypedServiceImplementation {
   /**
    * Returns the current endpoints of a service.
    *
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service.
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if the control plane does not know the service.
    */
   resolve: handleUnaryCall<ResolveRequest, ResolveResponse>;
   /**
    * Explains how requests would be distributed over the endpoints of a service. The result assumes an agent with
    * default settings that has not sent any requests yet.
    *
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service. INVALID_ARGUMENT if `key`
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if the control plane does not know the service. INVALID_ARGUMENT if `key`
    * is set but the service's load balancing policy does not use a key.
    */
   explain: handleUnaryCall<ExplainRequest, ExplainResponse>;
@@ -3976,7 +3976,7 @@ export interface DiscoveryServiceClient extends Client {
   /**
    * Returns the current endpoints of a service.
    *
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service.
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if the control plane does not know the service.
    */
   resolve(
     request: ResolveRequest,
@@ -3997,7 +3997,7 @@ export interface DiscoveryServiceClient extends Client {
    * Explains how requests would be distributed over the endpoints of a service. The result assumes an agent with
    * default settings that has not sent any requests yet.
    *
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service. INVALID_ARGUMENT if `key`
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if the control plane does not know the service. INVALID_ARGUMENT if `key`
    * is set but the service's load balancing policy does not use a key.
    */
   explain(

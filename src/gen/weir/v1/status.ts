@@ -163,7 +163,7 @@ export interface AgentSaveError {
 export interface UnknownNameCalls {
   /** The called name, as `NAMESPACE/SERVICE`. Names beyond the first 20 are grouped as `(other)`. */
   service: string;
-  /** The number of calls in the last two minutes. */
+  /** The number of calls since the name last had no calls for 90 minutes. */
   count: number;
   /** One calling service, as `NAMESPACE/SERVICE`. The field is empty if no caller is known. */
   source: string;

@@ -1097,7 +1097,7 @@ export const TapServiceService = {
    * Polls for one batch of live requests or traffic counts. To continue the tap, repeat the call with the same `tap_id`
    * at any replica. Agents stop a tap 5 s after the last poll.
    *
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service and no agent watches the
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if the control plane does not know the service and no agent watches the
    * service. RESOURCE_EXHAUSTED/LIMIT_REACHED if the replica has 20 other taps, or if the previous poll of this tap is
    * still running.
    */
@@ -1117,7 +1117,7 @@ export interface TapServiceServer extends UntypedServiceImplementation {
    * Polls for one batch of live requests or traffic counts. To continue the tap, repeat the call with the same `tap_id`
    * at any replica. Agents stop a tap 5 s after the last poll.
    *
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service and no agent watches the
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if the control plane does not know the service and no agent watches the
    * service. RESOURCE_EXHAUSTED/LIMIT_REACHED if the replica has 20 other taps, or if the previous poll of this tap is
    * still running.
    */
@@ -1129,7 +1129,7 @@ export interface TapServiceClient extends Client {
    * Polls for one batch of live requests or traffic counts. To continue the tap, repeat the call with the same `tap_id`
    * at any replica. Agents stop a tap 5 s after the last poll.
    *
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service and no agent watches the
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if the control plane does not know the service and no agent watches the
    * service. RESOURCE_EXHAUSTED/LIMIT_REACHED if the replica has 20 other taps, or if the previous poll of this tap is
    * still running.
    */
