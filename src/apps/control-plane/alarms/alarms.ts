@@ -157,8 +157,11 @@ export class AlarmMonitor {
     const saved = kept && decodeAlarms(kept);
     this.#toldBefore = saved?.told;
     this.#incidents = saved?.incidents ?? [];
-    this.#hasSavedProblems = Boolean(saved?.incidents ?? saved?.unknownNames ?? saved?.firing);
+    this.#hasSavedProblems = Boolean(
+      saved?.incidents ?? saved?.unknownNames ?? saved?.emptyServices ?? saved?.firing,
+    );
     this.#traffic.adoptUnknownNames(saved?.unknownNames);
+    this.#traffic.adoptEmptyServices(saved?.emptyServices);
     if (this.#options.peers === undefined) {
       this.#traffic.adopt(this.#incidents);
       for (const alarm of saved?.firing ?? []) this.#tracker.adopt(alarm, clock.nowMs());
@@ -206,9 +209,12 @@ export class AlarmMonitor {
 
   #pollIncidents(): void {
     this.#incidents = this.#traffic.poll();
-    const hasProblems = [this.#incidents, this.#traffic.unknownNames(), this.#alarmsToSave].some(
-      ({ length }) => length > 0,
-    );
+    const hasProblems = [
+      this.#incidents,
+      this.#traffic.unknownNames(),
+      this.#traffic.emptyServices(),
+      this.#alarmsToSave,
+    ].some(({ length }) => length > 0);
     if (hasProblems || this.#hasSavedProblems) this.#save(this.#toldBefore ?? this.#told);
     this.#hasSavedProblems = hasProblems;
   }
@@ -241,12 +247,14 @@ export class AlarmMonitor {
     told,
     incidents = [],
     unknownNames,
+    emptyServices,
     ...agents
   }: SharedAlarmState): void {
     const nowMs = this.#options.clock.nowMs();
     this.#heard.set(replica, { atMs: nowMs, problems });
     this.#traffic.adopt(incidents);
     this.#traffic.adoptUnknownNames(unknownNames);
+    this.#traffic.adoptEmptyServices(emptyServices);
     this.#missing.applyPeerReport(agents, nowMs);
     if (told === undefined) return;
     if (this.isSending) this.#adopt(told, nowMs);
@@ -263,10 +271,14 @@ export class AlarmMonitor {
     const { memory, log } = this.#options;
     const incidents = this.#incidents;
     const unknownNames = this.#traffic.unknownNames();
+    const emptyServices = this.#traffic.emptyServices();
     const firing = this.#alarmsToSave;
     const keys = JSON.stringify([
       firing.map(alarmKey),
-      unknownNames.map((one) => [one.name, Math.floor(one.lastCallAtMs / UNKNOWN_NAME_SAVE_MS)]),
+      [...unknownNames, ...emptyServices].map((one) => [
+        one.name,
+        Math.floor(one.lastCallAtMs / UNKNOWN_NAME_SAVE_MS),
+      ]),
       Array.from(told, ([name, alarms]) => [name, alarms.map(alarmKey)]),
       incidents.map((one) => [
         one.service,
@@ -276,7 +288,9 @@ export class AlarmMonitor {
     ]);
     if (memory === undefined || keys === this.#saved) return;
     this.#saved = keys;
-    const body = jsonBytes(toAlarmsMessage({ ...NOTHING, told, incidents, unknownNames, firing }));
+    const body = jsonBytes(
+      toAlarmsMessage({ ...NOTHING, told, incidents, unknownNames, emptyServices, firing }),
+    );
     memory.save(body).catch((error: unknown) => {
       log.warn(
         { err: error },
@@ -293,6 +307,7 @@ export class AlarmMonitor {
       replica,
       problems: this.#ownProblems,
       incidents: this.#incidents,
+      emptyServices: this.#traffic.emptyServices(),
       unknownNames: this.#traffic.unknownNames(),
       ...this.#missing.report(clock.nowMs()),
       ...(isTelling && { told: this.#told }),

@@ -33,6 +33,7 @@ export const alarmsSchema = z.object({
   departed: z.array(z.object({ id: z.string(), agoMs: z.number() })).optional(),
   incidents: z.array(sharedIncidentSchema).optional(),
   unknownNames: z.array(sharedUnknownNameSchema).optional(),
+  emptyServices: z.array(sharedUnknownNameSchema).optional(),
   firing: z.array(alarm).optional(),
   alarms: z.array(alarm),
   told: z.record(z.string(), z.array(z.string())).optional(),
@@ -44,6 +45,7 @@ export interface SharedAlarmState extends MissingAgentsReport {
   readonly problems: readonly AlarmProblem[];
   readonly incidents?: readonly SharedIncident[] | undefined;
   readonly unknownNames?: readonly SharedUnknownName[] | undefined;
+  readonly emptyServices?: readonly SharedUnknownName[] | undefined;
   /** The active alarms about services, whether or not a channel has sent them. Only the state file has this field. */
   readonly firing?: readonly Alarm[] | undefined;
   /** The alarms that each channel has sent. Only the sending replica sets this field. */
@@ -56,6 +58,7 @@ export function toAlarmsMessage({
   told,
   incidents = [],
   unknownNames = [],
+  emptyServices = [],
   firing = [],
   ...shared
 }: SharedAlarmState): AlarmsMessage {
@@ -69,6 +72,7 @@ export function toAlarmsMessage({
     ...(shared.departed.length > 0 && { departed: shared.departed.slice(0, MAX_ITEMS) }),
     ...(incidents.length > 0 && { incidents: incidents.slice(0, MAX_ITEMS) }),
     ...(unknownNames.length > 0 && { unknownNames: [...unknownNames] }),
+    ...(emptyServices.length > 0 && { emptyServices: emptyServices.slice(0, MAX_ITEMS) }),
     ...(firing.length > 0 && { firing: firing.slice(0, MAX_ITEMS) }),
     alarms: [...alarms.values()].slice(0, MAX_ITEMS),
     ...(keys && { told: Object.fromEntries(keys) }),

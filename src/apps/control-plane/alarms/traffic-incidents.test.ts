@@ -158,3 +158,25 @@ test("a replica learns of calls to an unknown name from its peer, and the exchan
   await pair.pass(110_000);
   expect(counts()).toEqual([0, 0]);
 });
+
+test("a restarted server keeps the alarm of a rarely called service that has no instances", async () => {
+  const clock = new FakeClock();
+  const memory = new StateFiles(scratchFolder(), quietLog).document("alarms", ALARMS_FILE);
+  const former = aControlPlane(clock);
+  const { stop } = monitor(former, { clock, memory });
+  for (let i = 0; i < 3; i++) {
+    former.traffic.reported(aTrafficReport({ unavailable: 1, hadInstances: true }));
+    clock.advance(110_000);
+  }
+  stop();
+  await waitUntil(() =>
+    expect(decodeAlarms(memory.load() ?? new Uint8Array())?.emptyServices).toMatchObject([
+      { count: 3 },
+    ]),
+  );
+  const { page } = monitor(aControlPlane(clock), { clock, memory });
+  clock.advance(150_000);
+  expect(page().alarms).toMatchObject([{ rule: "service-without-endpoints", isPresent: true }]);
+  clock.advance(150_000);
+  expect(page().alarms).toEqual([]);
+});

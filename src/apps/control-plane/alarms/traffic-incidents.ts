@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { trafficThresholds } from "../../../diagnosis/traffic-rules.ts";
-import type { ServiceKey } from "../../../shared/core/names.ts";
+import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { MeshHealth } from "../../../telemetry/core/health/mesh-health.ts";
 import { TRAFFIC_SYMPTOMS } from "../../../telemetry/core/health/service-health.ts";
@@ -28,7 +28,7 @@ export const sharedIncidentSchema = z
 
 export type SharedIncident = z.infer<typeof sharedIncidentSchema>;
 
-/** The calls to a name that no service has, as replicas share and save them. */
+/** The calls to an unknown name or to a service without instances, as replicas share and save them. */
 export const sharedUnknownNameSchema = z.object({
   name: z.string(),
   source: z.string(),
@@ -87,6 +87,30 @@ export class TrafficIncidentMonitor {
         ...calls,
         lastCallAtMs: Math.round(this.#clock.wallMs() - sinceLastMs),
       }));
+  }
+
+  /** Returns the services that have no instances but are still called. A restarted registry does not list them. */
+  emptyServices(): SharedUnknownName[] {
+    const { services } = this.#plane.replica.registry;
+    const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
+    return [...this.health.services].flatMap(([name, health]) => {
+      if (services.get(name)?.records.size !== 0 || !health.hasFailingCallers(nowMs)) return [];
+      const { sinceLastMs, ...calls } = health.failedCalls(nowMs);
+      return { name, source: "", ...calls, lastCallAtMs: Math.round(wallMs - sinceLastMs) };
+    });
+  }
+
+  adoptEmptyServices(shared: readonly SharedUnknownName[] = []): void {
+    const { registry } = this.#plane.replica;
+    const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
+    for (const { name, lastCallAtMs, ...calls } of shared) {
+      const key = name as ServiceKey;
+      const health = this.health.findOrAdd(key, nowMs);
+      health.adoptFailedCalls({ ...calls, sinceLastMs: Math.max(0, wallMs - lastCallAtMs) }, nowMs);
+      if (registry.services.has(key) || !health.hasFailingCallers(nowMs)) continue;
+      const { namespace, service } = splitServiceKey(key);
+      registry.missed(namespace, service);
+    }
   }
 
   adoptUnknownNames(shared: readonly SharedUnknownName[] = []): void {

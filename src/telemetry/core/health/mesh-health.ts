@@ -39,7 +39,7 @@ export class MeshHealth {
   }
 
   record(traffic: OutboundTraffic, nowMs: number): void {
-    this.#use(serviceKey(traffic.namespace, traffic.service), nowMs).record(traffic, nowMs);
+    this.findOrAdd(serviceKey(traffic.namespace, traffic.service), nowMs).record(traffic, nowMs);
   }
 
   /** @param exists omits the services that no longer exist, so that replicas do not keep passing their incidents on */
@@ -56,7 +56,7 @@ export class MeshHealth {
   /** Continues the incidents of another replica, or those that this replica saved before its restart. */
   adopt(incidents: readonly ServiceIncident[], nowMs: number): void {
     for (const { service, symptom, ...incident } of incidents)
-      this.#use(service, nowMs).adopt(symptom, incident, nowMs);
+      this.findOrAdd(service, nowMs).adopt(symptom, incident, nowMs);
   }
 
   forgetMissing(exists: (key: ServiceKey) => boolean, nowMs: number): void {
@@ -64,7 +64,7 @@ export class MeshHealth {
       if (nowMs - usedAtMs > MISSING_SERVICE_KEPT_MS && !exists(key)) this.#services.delete(key);
   }
 
-  #use(key: ServiceKey, nowMs: number): ServiceHealth {
+  findOrAdd(key: ServiceKey, nowMs: number): ServiceHealth {
     const health = this.#services.get(key) ?? new ServiceHealth(this.#thresholds);
     this.#services.set(key, health);
     health.usedAtMs = nowMs;

@@ -7,7 +7,7 @@ import { ALARM_WINDOW_MS } from "../stats-windows.ts";
 import type { OutboundTraffic, RequestCount } from "../traffic-report.ts";
 import { FailureEvidence, type Incident } from "./failure-evidence.ts";
 import { type CauseCount, type FailureCause, MainCauseTracker } from "./main-cause.ts";
-import { RecurringEvent } from "./recurring-event.ts";
+import { type EventSeries, RecurringEvent } from "./recurring-event.ts";
 
 export const TRAFFIC_SYMPTOMS = ["failed", "refused", "abandoned", "slow", "broken"] as const;
 
@@ -89,6 +89,14 @@ export class ServiceHealth {
   hasFailingCallers(nowMs: number): boolean {
     const hasSucceededSince = this.#requestAtMs - this.#failures.lastAtMs > REPORT_SPREAD_MS;
     return !hasSucceededSince && this.#failures.isOngoing(ALARM_WINDOW_MS, nowMs);
+  }
+
+  failedCalls(nowMs: number): EventSeries {
+    return this.#failures.series(nowMs);
+  }
+
+  adoptFailedCalls(series: EventSeries, nowMs: number): void {
+    if (!this.hasFailingCallers(nowMs)) this.#failures.adopt(series, nowMs);
   }
 
   /** See `FailureEvidence.adopt`. */
