@@ -104,17 +104,20 @@ test.each([
   { what: "that reads nothing", reads: 0, isReset: true },
   { what: "that reads slowly", reads: 1, isReset: false },
   { what: "that has read everything", reads: 100, isReset: false },
-])("the server resets an ended stream only if its client stops reading (a client $what)", async ({ reads, isReset }) => {
-  const call = serve(0, (stream) => {
-    for (let i = 0; i < 20; i++) stream.write("answer");
-    stream.end();
-    return { message: () => undefined };
-  });
-  vi.advanceTimersByTime(CLIENT_READ_TIMEOUT_MS);
-  for (let i = 0; i < reads; i++) {
-    call.readOne();
-    await turn();
-  }
-  vi.advanceTimersByTime(CLIENT_READ_TIMEOUT_MS);
-  expect(call.call.nextCall.stream.close).toHaveBeenCalledTimes(isReset ? 1 : 0);
-});
+])(
+  "the server resets an ended stream only if its client stops reading (a client $what)",
+  async ({ reads, isReset }) => {
+    const call = serve(0, (stream) => {
+      for (let i = 0; i < 20; i++) stream.write("answer");
+      stream.end();
+      return { message: () => undefined };
+    });
+    vi.advanceTimersByTime(CLIENT_READ_TIMEOUT_MS);
+    for (let i = 0; i < reads; i++) {
+      call.readOne();
+      await turn();
+    }
+    vi.advanceTimersByTime(CLIENT_READ_TIMEOUT_MS);
+    expect(call.call.nextCall.stream.close).toHaveBeenCalledTimes(isReset ? 1 : 0);
+  },
+);

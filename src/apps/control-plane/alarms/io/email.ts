@@ -51,7 +51,7 @@ type ResultFor = (recipient: string) => SendResult;
 
 /**
  * Sends email over one connection at a time, because servers limit the connections of a client (Exchange Online allows
- * three). Recipients who wait for the same text share one SMTP transaction, so they do not wait for each other.
+ * three). Recipients of the same text share one SMTP transaction, so they do not wait for each other.
  */
 export class MailSender {
   readonly #server: () => MailServer;
