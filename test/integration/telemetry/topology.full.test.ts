@@ -64,7 +64,7 @@ test.skipIf(findChromium() === undefined)(
       "job outbound calls only",
     );
     expect(await page.locator(".node title").allTextContents()).toEqual([
-      `${WIDE}: 100 % fail, 10 unhealthy, 10 without heartbeat`,
+      `${WIDE}: 10 unhealthy, 10 without heartbeat, 100 % fail`,
     ]);
 
     const parts = await page.evaluate<{ text: string; own: Box; frame?: Box }[]>(MEASURE);
