@@ -37,7 +37,7 @@ test.each<[RuleSpec, object]>([
   ],
 ])("for a destination that guards /v1/admin, the rule %j closes %j", (rule, matches) => {
   const [closed, forwarding] = edgeRules(rule);
-  expect(closed).toEqual({ name: "destination-guards", matches, response: { status: 503 } });
+  expect(closed).toMatchObject({ name: "destination-guards", matches, response: { status: 503 } });
   expect(forwarding?.requestHeaders).toEqual({ remove: ["user"] });
 });
 
@@ -45,7 +45,9 @@ test("a guarded rule for a host closes the requests that are rewritten to that h
   const app = { rules: [{ matches: [{ host: "admin.test" }], networks: { allow: [] } }] };
   const matches = [{ host: "a.test" }];
   expect(edgeRules({ matches }, app)[0]?.matches).toEqual(NOTHING);
-  expect(edgeRules({ matches, rewrite: { host: "admin.test" } }, app)[0]?.matches).toEqual(matches);
+  expect(edgeRules({ matches, rewrite: { host: "admin.test" } }, app)[0]?.matches).toMatchObject(
+    matches,
+  );
 });
 
 test("a mirror that could reach a guarded path is removed, and its original requests still pass", () => {
@@ -57,5 +59,26 @@ test("a mirror that could reach a guarded path is removed, and its original requ
 test("a rewrite to a guarded path of the Route's own service is closed", () => {
   const rules = [{ matches: under("/old"), rewrite: { prefix: "/v1" } }];
   const route = withDestinationGuards(compile("app", { guards: [ADMIN], rules }), []);
-  expect(route.rules?.[0]?.matches).toEqual(under("/old/admin"));
+  expect(route.rules?.[0]?.matches).toMatchObject(under("/old/admin"));
+});
+
+test("a closed path yields to the rules that outrank its forwarding rule", () => {
+  const [toApp, toPlain] = [[{ service: "app" }], [{ service: "plain" }]];
+  const rules = [
+    { name: "rest", backends: toApp },
+    { name: "beta", matches: [{ headers: { beta: "1" } }], backends: toPlain },
+    { name: "staff", matches: [{ headers: { staff: "1" } }], backends: toApp },
+    { name: "v1", matches: under("/v1"), backends: toPlain },
+  ];
+  const guarded = compile("app", { guards: [ADMIN] });
+  const { index } = compile("edge", withDestinationGuards(compile("edge", { rules }), [guarded]));
+  const closed = "destination-guards/v1/admin";
+  expect(index.matches.map(({ target, path }) => target.name + path)).toEqual([
+    "v1/v1",
+    "beta",
+    closed,
+    "staff",
+    closed,
+    "rest",
+  ]);
 });

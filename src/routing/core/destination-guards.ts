@@ -37,16 +37,21 @@ export function withDestinationGuards(
     );
     return (spec.matches ?? [{}]).flatMap((match) => {
       const parts = guarded.flatMap((area) => guardedPart(match, spec.rewrite, area) ?? []);
-      return parts.length > MAX_CLOSED_PER_MATCH ? match : parts;
+      // With its own, higher precedence, a closed path would also hide the rules that outrank the forwarding match.
+      return parts.length > MAX_CLOSED_PER_MATCH
+        ? match
+        : parts.map((part) => ({ ...part, rankedAs: match }));
     });
   };
-  const closed = route.rules.flatMap(({ spec, split }) => {
+  const closed = route.rules.map(({ spec, split }) => {
     const services = split.backends.map(({ service }) => service);
     // gRPC libraries ignore rewrites, so their requests arrive with the original path.
     const original = spec.rewrite ? closedMatches({ matches: spec.matches }, services) : [];
-    return [...closedMatches(spec, services), ...original];
+    const all = [...closedMatches(spec, services), ...original];
+    return [...new Map(all.map((match) => [JSON.stringify(match), match])).values()];
   });
-  if (closed.length === 0 && destinations.length === 0) return route.spec;
+  const closesNothing = closed.every(({ length }) => length === 0);
+  if (closesNothing && destinations.length === 0) return route.spec;
   const rules = route.rules.map((rule): RuleSpec => {
     const mirrored = rule.handling.mirror?.backend.service;
     const reachesGuard = mirrored !== undefined && closedMatches(rule.spec, [mirrored]).length > 0;
@@ -63,13 +68,15 @@ export function withDestinationGuards(
       requestHeaders: withRemovedHeaders(rule.spec.requestHeaders, identityHeaders),
     };
   });
-  // A cluster is named after its rule, so the name must be unique. The rule comes first, because the first of several
-  // matches with equal precedence wins.
+  // A cluster is named after its first rule. The failing rules share one cluster, so they can share one unused name.
   let name = "destination-guards";
   while (rules.some((rule) => rule.name === name)) name += "-2";
-  const distinct = new Map(closed.map((match) => [JSON.stringify(match), match]));
-  const matches = closed.length > 0 ? [...distinct.values()] : [UNUSED_MATCH];
-  return { ...route.spec, rules: [unavailableRule({ name, matches }), ...rules] };
+  if (closesNothing) closed[0] = [UNUSED_MATCH];
+  // A failing rule precedes its forwarding rule, because the first of several matches with equal precedence wins.
+  const withFailing = rules.flatMap((rule, i) =>
+    closed[i]?.length ? [unavailableRule({ name, matches: closed[i] }), rule] : rule,
+  );
+  return { ...route.spec, rules: withFailing };
 }
 
 function guardedAreas(owners: readonly { spec: Pick<RuleSpec, "matches"> }[]): Area[] {

@@ -35,6 +35,7 @@ export interface CompiledMatch<Target> {
   readonly path: string;
   readonly pattern: RegExp | undefined;
   readonly conditions: readonly MatchCondition[];
+  readonly rankedAs?: CompiledMatch<Target>;
 }
 
 /** @param own the Route's service, whose namespace is the default for `caller` */
@@ -64,6 +65,7 @@ export function compileMatch<Target>(
     path: exact ?? regex ?? prefix.replace(/\/+$/, ""),
     pattern: regex === undefined ? undefined : regExp(regex),
     conditions,
+    ...(spec.rankedAs && { rankedAs: compileMatch(spec.rankedAs, target, own, regExp) }),
   };
 }
 
@@ -104,7 +106,7 @@ export function sortByPrecedence<Target>(
   matches: readonly CompiledMatch<Target>[],
 ): CompiledMatch<Target>[] {
   const keyed = matches.map((match) => {
-    const { host, pathKind, path, conditions } = match;
+    const { host, pathKind, path, conditions } = match.rankedAs ?? match;
     const counts = ["method", "header", "query", "caller"].map(
       (wanted) => -conditions.filter(({ source }) => source === wanted).length,
     );

@@ -32,6 +32,8 @@ export interface MatchSpec {
   readonly headers?: Readonly<Record<string, string | TextSpec>> | undefined;
   readonly query?: Readonly<Record<string, string | TextSpec>> | undefined;
   readonly caller?: string | undefined;
+  /** The broader match whose precedence this match has. Only the Routes that are derived for xDS clients set it. */
+  readonly rankedAs?: MatchSpec | undefined;
 }
 
 export interface BackendSpec {
