@@ -118,6 +118,15 @@ export function alsoMatchUpperCase(source: string): string {
   return alsoMatchOtherCase(source, CAPITALS.toLowerCase(), (letters) => letters.toUpperCase());
 }
 
+/** Whether a regular expression accepts a capital letter at a position where it rejects the lower-case letter. */
+export function requiresUpperCase(source: string): boolean {
+  return (source.match(PATTERN_TOKEN) ?? []).some((token) => {
+    if (token.startsWith("(")) return false;
+    const pattern = new RegExp(token);
+    return [...CAPITALS].some((one) => pattern.test(one) && !pattern.test(one.toLowerCase()));
+  });
+}
+
 function alsoMatchOtherCase(
   source: string,
   alphabet: string,

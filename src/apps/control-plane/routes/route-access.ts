@@ -6,13 +6,19 @@ import type {
   ExplainRouteResponse,
   RouteStep,
 } from "../../../gen/weir/v1/route.ts";
-import { decideRoute, type RoutingDecision, stickyKeyOf } from "../../../routing/core/decide.ts";
+import {
+  decideRoute,
+  type RoutingContext,
+  type RoutingDecision,
+  stickyKeyOf,
+} from "../../../routing/core/decide.ts";
+import { checkEntry } from "../../../routing/core/guard-checks.ts";
 import { describePinnedRules } from "../../../routing/core/pinned-versions.ts";
 import { headerOrCookieValue, type RouteRequest } from "../../../routing/core/request-match.ts";
 import { withoutQuery } from "../../../routing/core/request-target.ts";
 import { GUARD_FIELDS } from "../../../routing/core/route-fields.ts";
 import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
-import type { ServiceRules } from "../../../routing/core/service-rules.ts";
+import type { AppliedFilter, ServiceRules } from "../../../routing/core/service-rules.ts";
 import { resolveServiceKey } from "../../../routing/core/split.ts";
 import { readRules, routingResources } from "../../../routing/schema/route-documents.ts";
 import { SPEC_VALUE_PARSERS } from "../../../routing/schema/route-schema.ts";
@@ -169,24 +175,27 @@ function explainRouteRequest(
     if (field === "path") return withoutQuery(path);
     return field === "ip" ? asked.clientAddress : headerOrCookieValue(request, field);
   };
-  const decision = decideRoute(
-    rules,
-    request,
-    isTcpOnly(endpointsOf(service)) ? undefined : { path, strippedPrefix: "" },
-    {
-      // Always pick the first available backend, so that the explanation of a random split is deterministic.
-      random: () => 1,
-      caller: () => (asked.caller === "" ? "" : resolveServiceKey(asked.caller, service)),
-      appliesFilters: () => true,
-      rulesOf: find,
-      canServe: (backend) => healthyEndpointCount(backend, endpointsOf(backend.service)) > 0,
-      stickyKey,
-    },
-  );
+  const context: RoutingContext<RouteRequest> = {
+    // Always pick the first available backend, so that the explanation of a random split is deterministic.
+    random: () => 1,
+    caller: () => (asked.caller === "" ? "" : resolveServiceKey(asked.caller, service)),
+    appliesFilters: () => true,
+    rulesOf: find,
+    canServe: (backend) => healthyEndpointCount(backend, endpointsOf(backend.service)) > 0,
+    stickyKey,
+  };
+  const target = isTcpOnly(endpointsOf(service)) ? undefined : { path, strippedPrefix: "" };
+  const decision = decideRoute(rules, request, target, context);
+  const { mirror } = decision.handling;
+  const mirrored = mirror && find(mirror.backend.service);
+  const ofMirror = mirrored?.isGuarded
+    ? checkEntry(mirrored, request, decision, context).filters
+    : [];
   const steps: RouteStep[] = [];
   for (let step: RoutingDecision | undefined = decision; step !== undefined; step = step.earlier) {
     const isSticky = stickyKeyOf(step.rule.split, request, { stickyKey }) !== "";
-    steps.unshift(stepOf(step, isSticky, endpointsOf));
+    const mirrorGuards = step.rule.handling.mirror === mirror ? guardNames(ofMirror) : [];
+    steps.unshift(stepOf(step, isSticky, endpointsOf, mirrorGuards));
   }
   const { redirect } = decision;
   return {
@@ -200,6 +209,7 @@ function stepOf(
   { rules, rule, backend: chosen, redirect, handling }: RoutingDecision,
   isSticky: boolean,
   endpointsOf: EndpointsLookup,
+  mirrorGuards: readonly string[],
 ): RouteStep {
   const { backends: all, failsWhenEmpty } = rule.split;
   const total = all.reduce((sum, { weight }) => sum + weight, 0);
@@ -216,18 +226,24 @@ function stepOf(
       handling.filters?.some((use) => use.rule === name && use.service === rules.service),
     );
   // The guards of a backend whose own rules do not route the request have no step of their own.
-  const ofBackend = (handling.filters ?? [])
-    .filter(
-      ({ service, field }) =>
-        service === chosen.service && service !== rules.service && GUARD_FIELDS.includes(field),
-    )
-    .map((use) => `${use.rule} of ${use.service}`);
-  const guards = [...own, ...new Set(ofBackend)];
+  const ofBackend = handling.filters?.filter(
+    ({ service }) => service === chosen.service && service !== rules.service,
+  );
+  const guards = [...own, ...guardNames(ofBackend)];
   return {
     service: rules.service,
     rule: rule.name,
-    spec: JSON.stringify(guards.length === 0 ? rule.spec : { ...rule.spec, guards }),
+    spec: JSON.stringify({
+      ...rule.spec,
+      ...(guards.length > 0 && { guards }),
+      ...(mirrorGuards.length > 0 && { mirror: { ...rule.spec.mirror, guards: mirrorGuards } }),
+    }),
     backends,
     chosen: isCertain ? chosen.name : "",
   };
+}
+
+function guardNames(filters: readonly AppliedFilter[] = []): string[] {
+  const guards = filters.filter(({ field }) => GUARD_FIELDS.includes(field));
+  return [...new Set(guards.map(({ rule, service }) => `${rule} of ${service}`))];
 }

@@ -282,3 +282,26 @@ test("an xDS client's route follows the guards of the service to which it forwar
   expect(await routeAfter({ guards })).toMatch(/\/admin.*destination-guards/s);
   expect(await routeAfter({ rules: [{ timeout: "9s" }] })).not.toContain("/admin");
 });
+
+test("an explanation lists the guards that a mirrored request must pass", async () => {
+  const { plane } = withOrders("v1");
+  const matches = [{ path: { prefix: "/admin" } }];
+  await apply(plane, { guards: [{ name: "office", matches, networks: { allow: [] } }] }, "copy");
+  await apply(plane, { rules: [{ mirror: { service: "copy" } }] });
+  plane.discovery.commit();
+  const guardsAt = (path: string) => {
+    const request = { headers: new Map(), caller: "", path } as never;
+    const [step] = plane.access.routes.explain(ME, ORDERS, request).steps;
+    return JSON.parse(step?.spec ?? "").mirror.guards;
+  };
+  expect(["/admin", "/open"].map(guardsAt)).toEqual([["office of default/copy"], undefined]);
+});
+
+test.each([
+  ["/Admin/.*", true],
+  ["/users/[A-Z]+", true],
+  ["/admin/[^/]+/\\S[A-Za-z]", false],
+])("the review of a guarded rule for %s warns about letter case: %s", (regex, isWarned) => {
+  const rules = [{ matches: [{ path: { regex } }], networks: { allow: [] } }];
+  expect(withOrders("v1").warnings({ rules }).join().includes("in lower case")).toBe(isWarned);
+});

@@ -3,7 +3,11 @@ import type { XdsClientKind } from "../../../../discovery/core/xds/client-kind.t
 import { findForeignRegexSyntax } from "../../../../routing/core/foreign-syntax.ts";
 import { isInSubset } from "../../../../routing/core/label-subset.ts";
 import type { CompiledMatch } from "../../../../routing/core/request-match.ts";
-import { countCaptureGroups, referencedGroupNumbers } from "../../../../routing/core/rule-path.ts";
+import {
+  countCaptureGroups,
+  referencedGroupNumbers,
+  requiresUpperCase,
+} from "../../../../routing/core/rule-path.ts";
 import type { CompiledRule, ServiceRules } from "../../../../routing/core/service-rules.ts";
 import { type Backend, resolveServiceKey } from "../../../../routing/core/split.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
@@ -81,6 +85,12 @@ export function weakGuardWarnings(
     const isDown = judged(service)?.every((one) => endpointRank(one) !== ORDINARY_RANK);
     return isDown ? `${service} has no healthy instance to ask, so requests fail (in ${name})` : [];
   });
+  for (const { pathKind, path, target } of rules.index.matches) {
+    if (pathKind === "regex" && guarded.includes(target) && requiresUpperCase(path))
+      lines.push(
+        `the regular expression ${path} (in ${target.name}) does not match its paths in lower case, so a backend that ignores case serves them without the rule's filters; move the filters to \`guards\``,
+      );
+  }
   const isOpen = [route, ...(route.rules ?? [])].some(
     ({ cors }) =>
       cors?.allowCredentials && cors.allowOrigins.some((one) => /(^|\/)\*($|:)/.test(one)),
