@@ -33,8 +33,8 @@ const HEARD_FOR_MS = 4 * POLL_MS;
 /** How often an ongoing incident is saved again. The saved time of its last failure decides when it expires. */
 const INCIDENT_SAVE_MS = 600_000;
 
-/** How often ongoing calls to an unknown name are saved again. They count as ended after two minutes at the earliest. */
-const UNKNOWN_NAME_SAVE_MS = 60_000;
+/** How often failing calls and broken connections are saved again. These problems end after a pause of minutes. */
+const RECURRING_SAVE_MS = 60_000;
 
 const OWN_RULES = new Set(ALARM_RULES.filter(({ isOwn }) => isOwn).map(({ id }) => id));
 
@@ -92,6 +92,7 @@ export class AlarmMonitor {
   #saved = "";
   #ownProblems: readonly AlarmProblem[] = [];
   #hasPolled = false;
+  #hasHeardIncidents = false;
   /** Whether the state file lists service problems, and must therefore be rewritten when they end. */
   #hasSavedProblems = false;
   isSending = false;
@@ -185,7 +186,7 @@ export class AlarmMonitor {
       if (nowMs - atMs > HEARD_FOR_MS) this.#heard.delete(replica);
     }
     // A running peer has reported by the first poll, and knows whether a saved incident has ended in the meantime.
-    if (!this.#hasPolled && this.#heard.size === 0) this.#traffic.adopt(this.#incidents);
+    if (!this.#hasPolled && !this.#hasHeardIncidents) this.#traffic.adopt(this.#incidents);
     const heard = [...this.#heard.values()].flatMap((one) => one.problems);
     const frozen = heard.filter(({ rule }) => rule === "expiry-frozen");
     const facts = this.#collector.facts(
@@ -245,14 +246,15 @@ export class AlarmMonitor {
     replica,
     problems,
     told,
-    incidents = [],
+    incidents,
     unknownNames,
     emptyServices,
     ...agents
   }: SharedAlarmState): void {
     const nowMs = this.#options.clock.nowMs();
     this.#heard.set(replica, { atMs: nowMs, problems });
-    this.#traffic.adopt(incidents);
+    this.#hasHeardIncidents ||= incidents !== undefined;
+    this.#traffic.adopt(incidents ?? []);
     this.#traffic.adoptUnknownNames(unknownNames);
     this.#traffic.adoptEmptyServices(emptyServices);
     this.#missing.applyPeerReport(agents, nowMs);
@@ -277,13 +279,15 @@ export class AlarmMonitor {
       firing.map(alarmKey),
       [...unknownNames, ...emptyServices].map((one) => [
         one.name,
-        Math.floor(one.lastCallAtMs / UNKNOWN_NAME_SAVE_MS),
+        Math.floor(one.lastCallAtMs / RECURRING_SAVE_MS),
       ]),
       Array.from(told, ([name, alarms]) => [name, alarms.map(alarmKey)]),
       incidents.map((one) => [
         one.service,
         one.symptom,
-        Math.floor(one.lastFailureAtMs / INCIDENT_SAVE_MS),
+        Math.floor(
+          one.lastFailureAtMs / (one.symptom === "broken" ? RECURRING_SAVE_MS : INCIDENT_SAVE_MS),
+        ),
       ]),
     ]);
     if (memory === undefined || keys === this.#saved) return;
@@ -312,6 +316,7 @@ export class AlarmMonitor {
       ...this.#missing.report(clock.nowMs()),
       ...(isTelling && { told: this.#told }),
     });
-    this.#topic.publish(message);
+    // An empty list distinguishes this replica from an older replica, which knows nothing about incidents.
+    this.#topic.publish({ incidents: [], ...message });
   }
 }

@@ -16,9 +16,10 @@ import { ALARMS_FILE } from "../../../shared/files/formats.ts";
 import { EMPTY_OUTBOUND } from "../../../telemetry/core/traffic-report.ts";
 import type { ControlPlane } from "../start.ts";
 import { StateFiles } from "../state-files.ts";
+import { BroadcastTopic } from "../topic.ts";
 import { alarmPages } from "./alarm-views.ts";
 import { AlarmMonitor, type AlarmsOptions } from "./alarms.ts";
-import { decodeAlarms } from "./shared-alarms.ts";
+import { alarmsSchema, decodeAlarms } from "./shared-alarms.ts";
 import { TrafficIncidentMonitor } from "./traffic-incidents.ts";
 
 function monitor(plane: ControlPlane, more: Pick<AlarmsOptions, "clock"> & Partial<AlarmsOptions>) {
@@ -179,4 +180,34 @@ test("a restarted server keeps the alarm of a rarely called service that has no 
   expect(page().alarms).toMatchObject([{ rule: "service-without-endpoints", isPresent: true }]);
   clock.advance(150_000);
   expect(page().alarms).toEqual([]);
+});
+
+test.each([
+  ["an older peer", {}, 1],
+  ["a peer that has seen the recovery", { incidents: [] }, 0],
+])("beside %s (%j), a restarted replica continues %i saved incidents", async (_, fields, count) => {
+  const pair = new ReplicaPair();
+  const { clock } = pair;
+  const memory = new StateFiles(scratchFolder(), quietLog).document("alarms", ALARMS_FILE);
+  const former = withOrders(aControlPlane(clock));
+  const { stop } = monitor(former, { clock, memory });
+  call(former, 70, 30);
+  clock.advance(10_000);
+  stop();
+  await waitUntil(() => expect(memory.load()).toBeDefined());
+  const { page } = monitor(withOrders(aControlPlane(clock)), {
+    clock,
+    memory,
+    peers: pair.join("one"),
+  });
+  const options = { clock, log: quietLog, replicaId: "two", peers: pair.join("two") };
+  const lists = { problems: [], missing: [], present: [], alarms: [] };
+  await pair.pass(2_000);
+  new BroadcastTopic("alarms", alarmsSchema, options).publish({
+    replica: "two",
+    ...lists,
+    ...fields,
+  });
+  await pair.pass(10_000);
+  expect(page().pending.filter(({ rule }) => rule === "service-errors")).toHaveLength(count);
 });

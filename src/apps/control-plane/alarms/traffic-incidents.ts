@@ -23,6 +23,7 @@ export const sharedIncidentSchema = z
     cause: z.string(),
     /** For the symptom `slow`, the latency threshold that the requests exceeded. */
     aboveMs: z.number().optional(),
+    usualPauseMs: z.number().optional(),
   })
   .refine(({ failures, total }) => failures <= total);
 

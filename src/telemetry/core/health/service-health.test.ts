@@ -93,3 +93,13 @@ test.each([
     expect(Object.keys(health.incidents(0))).toEqual(symptoms);
   },
 );
+
+test("a restarted replica reports rarely reset connections for as long as the former process would", () => {
+  const [former, restarted] = [new ServiceHealth(THRESHOLDS), new ServiceHealth(THRESHOLDS)];
+  for (let i = 0; i < 6; i++) former.record(connections(0, { reset: 1 }), i * MINUTE_MS);
+  restarted.adopt("broken", former.incidents(6 * MINUTE_MS).broken as never, 6 * MINUTE_MS);
+  const failuresAt = (minute: number) =>
+    [former, restarted].map((one) => one.incidents(minute * MINUTE_MS).broken?.failures);
+  expect(failuresAt(8)).toEqual([6, 6]);
+  expect(failuresAt(9)).toEqual([undefined, undefined]);
+});

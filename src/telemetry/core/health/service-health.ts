@@ -17,7 +17,10 @@ export type TrafficSymptom = (typeof TRAFFIC_SYMPTOMS)[number];
 /** The tolerated percentage of each symptom. For `slow`, the value is the tolerated 99th percentile in milliseconds. */
 export type TrafficThresholds = Readonly<Record<TrafficSymptom, number>>;
 
-export interface TrafficIncident extends Incident, FailureCause {}
+export interface TrafficIncident extends Incident, FailureCause {
+  /** For the symptom `broken`, the usual pause between broken connections, which decides when the incident ends. */
+  readonly usualPauseMs?: number | undefined;
+}
 
 export type TrafficIncidents = Readonly<Partial<Record<TrafficSymptom, TrafficIncident>>>;
 
@@ -82,6 +85,8 @@ export class ServiceHealth {
       const incident = evidence.incident(this.#tolerated(symptom), nowMs);
       if (incident !== undefined) incidents[symptom] = { ...incident, ...causes.main };
     }
+    const { usualPauseMs } = this.#brokenConnections.series(nowMs);
+    incidents.broken &&= { ...incidents.broken, usualPauseMs };
     return incidents;
   }
 
@@ -102,7 +107,11 @@ export class ServiceHealth {
   /** See `FailureEvidence.adopt`. */
   adopt(symptom: TrafficSymptom, incident: TrafficIncident, nowMs: number): void {
     const { evidence, causes } = this.#recordOf(symptom);
-    if (evidence.adopt(incident, nowMs)) causes.add([{ ...incident, count: 1 }]);
+    if (!evidence.adopt(incident, nowMs)) return;
+    causes.add([{ ...incident, count: 1 }]);
+    const { failures: count, sinceLastFailureMs: sinceLastMs, usualPauseMs = 0 } = incident;
+    if (symptom === "broken")
+      this.#brokenConnections.adopt({ count, sinceLastMs, usualPauseMs }, nowMs);
   }
 
   #addRequests(rows: readonly RequestCount[], nowMs: number): void {
