@@ -210,7 +210,7 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
     id: "heap-near-limit",
     severity: "warning",
     title: "The control plane's heap is nearly full (80 %, error: 95 %)",
-    why: "When the heap is full, the replica crashes, and all its agents and clients reconnect at once.",
+    why: "When the heap is full, the replica crashes or stalls, and all its agents and clients reconnect at once.",
     find: ofProcess(({ heapUsedBytes, heapLimitBytes, containerLimitBytes }, { replicaId }) =>
       violationIf(heapLimitBytes > 0 && heapUsedBytes > heapLimitBytes * NEAR_LIMIT_SHARE, () => ({
         subject: `server ${replicaId}`,
@@ -218,7 +218,7 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
         what: `The replica uses ${inMib(heapUsedBytes)} of ${inMib(heapLimitBytes)} of heap memory.`,
         fix:
           containerLimitBytes > 0
-            ? `docker update --memory ${Math.ceil((2 * containerLimitBytes) / MIB)}m CONTAINER    # the container's limit of ${inMib(containerLimitBytes)} restricts the heap. With Helm, raise server.resources.limits.memory; with systemd, MemoryMax`
+            ? `docker update --memory ${Math.ceil((2 * containerLimitBytes) / MIB)}m CONTAINER    # the container's limit of ${inMib(containerLimitBytes)} restricts the heap. With Helm, raise server.resources.limits.memory; with systemd, MemoryMax and MemoryHigh`
             : `NODE_OPTIONS=--max-old-space-size=${Math.ceil((2 * heapLimitBytes) / MIB)} weir server`,
       })),
     ),

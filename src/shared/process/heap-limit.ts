@@ -17,7 +17,10 @@ export interface MemoryFacts {
   /** `NODE_OPTIONS`, followed by Node's command-line flags. */
   readonly nodeFlags: string;
   readonly machineBytes: number;
-  /** The limit of the process's control group. Without a limit, it is 0 or more than `machineBytes`. */
+  /**
+   * The lower of the control group's `memory.max` and `memory.high`, above which the kernel stalls the process. Without a
+   * limit, the value is 0 or more than `machineBytes`.
+   */
   readonly containerBytes: number;
   /** The resident memory outside the heap, such as buffers and thread stacks. */
   readonly otherBytes: number;
