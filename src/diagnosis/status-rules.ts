@@ -8,6 +8,7 @@ import {
   type DiagnosisRule,
   type RuleViolation,
   toSentence,
+  violationIf,
   weirCommand,
 } from "./rule.ts";
 import { cliServiceName } from "./service-rules.ts";
@@ -41,6 +42,19 @@ export const STATUS_RULES: readonly DiagnosisRule[] = [
         subject: `agent ${agentId}`,
         what: toSentence(error),
         fix: "weir agent --state-dir DIR ...    # or make the current state directory writable, and free disk space",
+      })),
+  },
+  {
+    id: "problems-omitted",
+    severity: "warning",
+    title: "Agents have more problems than their reports can list",
+    why: "An agent reports 100 problems of each kind, and a replica lists 1,000. The other findings are incomplete.",
+    find: ({ reported }) =>
+      reported &&
+      violationIf(reported.omittedCount > 0, () => ({
+        subject: "status reports",
+        what: `The number of problems that are not listed is ${reported.omittedCount}.`,
+        fix: "weir check    # again, after fixing the listed problems",
       })),
   },
   {

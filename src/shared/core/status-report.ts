@@ -52,6 +52,8 @@ export interface LocalStatus {
   readonly saveError: string;
   readonly setupWarnings: readonly SetupWarning[];
   readonly dockerProblems: readonly DockerProblem[];
+  /** Unset if all problems are listed. */
+  readonly omittedCount?: number | undefined;
 }
 
 export interface StatusReport extends LocalStatus {
@@ -70,6 +72,7 @@ export interface ReportedStatus {
     readonly count: number;
     readonly source: string;
   }[];
+  readonly omittedCount: number;
 }
 
 export const EMPTY_STATUS: LocalStatus = {
@@ -99,6 +102,11 @@ export function blockingFirst<Problem extends DockerProblem>(
   return [...problems].sort((a, b) => Number(b.isBlocking) - Number(a.isBlocking));
 }
 
+/** Counts the entries that are lost if each list is cut to `limit` entries. */
+export function countExcess(lists: readonly (readonly unknown[])[], limit: number): number {
+  return lists.reduce((sum, { length }) => sum + Math.max(0, length - limit), 0);
+}
+
 /** Limits the size of a status, and makes its texts safe to show in terminals and notifications. */
 export function sanitizeStatus({
   instances,
@@ -106,8 +114,16 @@ export function sanitizeStatus({
   saveError,
   setupWarnings,
   dockerProblems,
+  omittedCount = 0,
 }: LocalStatus): LocalStatus {
+  const problems = [
+    instances.filter(hasInstanceProblem),
+    closedPorts,
+    setupWarnings,
+    dockerProblems,
+  ];
   return {
+    omittedCount: omittedCount + countExcess(problems, MAX_ENTRIES) || undefined,
     instances: problemsFirst(instances).slice(0, MAX_ENTRIES).map(sanitizeInstance),
     closedPorts: closedPorts
       .slice(0, MAX_ENTRIES)

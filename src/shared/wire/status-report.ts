@@ -8,6 +8,7 @@ export function statusReportToWire(report: StatusReport): wire.StatusReport {
     closedPorts: [...report.closedPorts],
     setupWarnings: [...report.setupWarnings],
     dockerProblems: [...report.dockerProblems],
+    omittedCount: report.omittedCount ?? 0,
   };
 }
 
@@ -19,6 +20,7 @@ export function reportedStatusToWire(status: ReportedStatus): wire.GetReportedSt
     setupWarnings: [...status.setupWarnings],
     dockerProblems: [...status.dockerProblems],
     unknownNames: [...status.unknownNames],
+    omittedCount: status.omittedCount,
   };
 }
 

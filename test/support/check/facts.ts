@@ -47,6 +47,7 @@ export function healthyFacts(): CheckFacts {
       saveErrors: [],
       setupWarnings: [],
       dockerProblems: [],
+      omittedCount: 0,
       unknownNames: [],
     },
     services: [aService([anInstanceListing({ id: "a" }), anInstanceListing({ id: "b" })])],

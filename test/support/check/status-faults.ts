@@ -93,6 +93,12 @@ export const STATUS_FAULT_CASES: readonly CheckFaultCase[] = [
     mends: /settings/,
   },
   {
+    id: "problems-omitted",
+    change: withReported({ omittedCount: 7 }),
+    says: /not listed is 7/,
+    mends: /weir check/,
+  },
+  {
     id: "unknown-name-called",
     change: withReported({
       unknownNames: [{ service: "default/odrers", count: 1, source: "default/web" }],

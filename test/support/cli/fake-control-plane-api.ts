@@ -47,6 +47,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
       saveErrors: [],
       setupWarnings: [],
       dockerProblems: [],
+      omittedCount: 0,
       unknownNames: [],
     }),
   };

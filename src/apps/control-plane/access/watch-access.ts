@@ -189,8 +189,7 @@ class GuardedWatch implements WatchSession {
 
   /** Accepts only the instances that the agent may register, and the ports of services that the agent may watch. */
   reportStatus(report: StatusReport): void {
-    const { instances, closedPorts, saveError, setupWarnings, dockerProblems } =
-      sanitizeStatus(report);
+    const { instances, closedPorts, setupWarnings, ...unrestricted } = sanitizeStatus(report);
     const may = (verb: "register" | "watch", service: string): boolean => {
       const names = service.split("/", 3);
       const isAllowed =
@@ -204,9 +203,8 @@ class GuardedWatch implements WatchSession {
       sequence: report.sequence,
       instances: instances.filter(({ service }) => may("register", service)),
       closedPorts: closedPorts.filter(({ service }) => may("watch", service)),
-      saveError,
       setupWarnings: setupWarnings.filter(({ service }) => may("register", service)),
-      dockerProblems,
+      ...unrestricted,
     });
   }
 

@@ -2,6 +2,7 @@ import type { Discovery } from "../../../discovery/discovery.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import {
   blockingFirst,
+  countExcess,
   hasInstanceProblem,
   problemsFirst,
   type ReportedStatus,
@@ -46,7 +47,16 @@ export function collectReportedStatus(
     name === "" ? report.dockerProblems.map((problem) => ({ agentId, ...problem })) : [],
   );
   const listed = name === "" ? instances.filter(hasInstanceProblem) : problemsFirst(instances);
+  const problems = [
+    instances.filter(hasInstanceProblem),
+    closedPorts,
+    saveErrors,
+    setupWarnings,
+    dockerProblems,
+  ];
+  const omittedByAgents = agents.reduce((sum, { report }) => sum + (report.omittedCount ?? 0), 0);
   return {
+    omittedCount: omittedByAgents + countExcess(problems, MAX_LISTED),
     instances: listed.slice(0, MAX_LISTED),
     closedPorts: everyServiceFirst(closedPorts.sort(byAgentId)).slice(0, MAX_LISTED),
     saveErrors: saveErrors.sort(byAgentId).slice(0, MAX_LISTED),

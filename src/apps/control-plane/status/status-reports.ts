@@ -41,6 +41,7 @@ const sharedSchema = z.object({
       z.object({ service: text, address: text, reason: text, isServiceUp: z.boolean() }),
     ),
     saveError: text,
+    omittedCount: z.number().optional(),
     setupWarnings: z.array(z.object({ check: text, service: text, detail: text })).default([]),
     dockerProblems: z
       .array(z.object({ container: text, description: text, isBlocking: z.boolean() }))

@@ -40,6 +40,8 @@ export interface StatusReport {
   setupWarnings: SetupWarning[];
   /** The problems that an agent with `--docker` has found on its host. */
   dockerProblems: DockerProblem[];
+  /** The number of problems that did not fit into the lists. */
+  omittedCount: number;
 }
 
 /** A problem of a Docker container or of its host. */
@@ -123,6 +125,8 @@ export interface GetReportedStatusResponse {
   setupWarnings: AgentSetupWarning[];
   /** The problems on Docker hosts. The list is empty in a response about one service. */
   dockerProblems: AgentDockerProblem[];
+  /** The number of problems that did not fit into these lists, or into the report of any agent. */
+  omittedCount: number;
 }
 
 /** A problem on a Docker host, and the agent that reported it. */
@@ -192,7 +196,15 @@ export interface AgentSetupWarning {
 }
 
 function createBaseStatusReport(): StatusReport {
-  return { sequence: 0, instances: [], closedPorts: [], saveError: "", setupWarnings: [], dockerProblems: [] };
+  return {
+    sequence: 0,
+    instances: [],
+    closedPorts: [],
+    saveError: "",
+    setupWarnings: [],
+    dockerProblems: [],
+    omittedCount: 0,
+  };
 }
 
 export const StatusReport: MessageFns<StatusReport> = {
@@ -214,6 +226,9 @@ export const StatusReport: MessageFns<StatusReport> = {
     }
     for (const v of message.dockerProblems) {
       DockerProblem.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.omittedCount !== 0) {
+      writer.uint32(48).uint32(message.omittedCount);
     }
     return writer;
   },
@@ -277,6 +292,14 @@ export const StatusReport: MessageFns<StatusReport> = {
             }
 
             message.dockerProblems.push(DockerProblem.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.omittedCount = reader.uint32();
             continue;
           }
         }
@@ -712,7 +735,15 @@ export const GetReportedStatusRequest: MessageFns<GetReportedStatusRequest> = {
 };
 
 function createBaseGetReportedStatusResponse(): GetReportedStatusResponse {
-  return { instances: [], closedPorts: [], saveErrors: [], unknownNames: [], setupWarnings: [], dockerProblems: [] };
+  return {
+    instances: [],
+    closedPorts: [],
+    saveErrors: [],
+    unknownNames: [],
+    setupWarnings: [],
+    dockerProblems: [],
+    omittedCount: 0,
+  };
 }
 
 export const GetReportedStatusResponse: MessageFns<GetReportedStatusResponse> = {
@@ -734,6 +765,9 @@ export const GetReportedStatusResponse: MessageFns<GetReportedStatusResponse> = 
     }
     for (const v of message.dockerProblems) {
       AgentDockerProblem.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.omittedCount !== 0) {
+      writer.uint32(49).double(message.omittedCount);
     }
     return writer;
   },
@@ -797,6 +831,14 @@ export const GetReportedStatusResponse: MessageFns<GetReportedStatusResponse> = 
             }
 
             message.dockerProblems.push(AgentDockerProblem.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.omittedCount = reader.double();
             continue;
           }
         }
