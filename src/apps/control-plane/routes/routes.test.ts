@@ -286,15 +286,18 @@ test("an xDS client's route follows the guards of the service to which it forwar
 test("an explanation lists the guards that a mirrored request must pass", async () => {
   const { plane } = withOrders("v1");
   const matches = [{ path: { prefix: "/admin" } }];
-  await apply(plane, { guards: [{ name: "office", matches, networks: { allow: [] } }] }, "copy");
-  await apply(plane, { rules: [{ mirror: { service: "copy" } }] });
-  plane.discovery.commit();
+  await apply(plane, { guards: [{ name: "office", matches, networks: { allow: [] } }] });
+  await apply(
+    plane,
+    { rules: [{ backends: [{ service: "shop" }], mirror: { service: "orders" } }] },
+    "edge",
+  );
   const guardsAt = (path: string) => {
     const request = { headers: new Map(), caller: "", path } as never;
-    const [step] = plane.access.routes.explain(ME, ORDERS, request).steps;
+    const [step] = plane.access.routes.explain(ME, "default/edge" as ServiceKey, request).steps;
     return JSON.parse(step?.spec ?? "").mirror.guards;
   };
-  expect(["/admin", "/open"].map(guardsAt)).toEqual([["office of default/copy"], undefined]);
+  expect(["/admin", "/open"].map(guardsAt)).toEqual([["office of default/orders"], undefined]);
 });
 
 test.each([
