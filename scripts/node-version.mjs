@@ -1,4 +1,4 @@
-/** The oldest Node that runs Weir, as undici 8 requires. Must equal "engines" in package.json. */
+/** The oldest Node that runs Weir, as undici 8 requires. Must be the lowest version of "engines" in package.json. */
 export const NODE_NEEDED = "22.19";
 
 /** @param version as `node -v` prints it; `undefined` without Node. */

@@ -9,9 +9,19 @@ const OLDEST_MINOR = 19;
 
 const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
 
-if (major < OLDEST_MAJOR || (major === OLDEST_MAJOR && minor < OLDEST_MINOR)) {
-  const message =
-    `weir-mesh needs Node ${OLDEST_MAJOR}.${OLDEST_MINOR} or newer, this is ${process.versions.node}: ` +
+if (major < OLDEST_MAJOR || (major === OLDEST_MAJOR && minor < OLDEST_MINOR))
+  refuse(`${OLDEST_MAJOR}.${OLDEST_MINOR}`);
+
+// These versions lack the diagnostics channel with which `Http2Attempt` detects truncated responses.
+if (major === 23 || (major === 24 && minor === 0)) refuse("22 (from 22.19), or 24.1");
+
+function refuse(needed: string): never {
+  const advice =
     "install a newer version, for example with `npm install -g n && n lts`, and start the program with it";
-  throw Object.assign(new Error(message), { code: "NODE_TOO_OLD" });
+  throw Object.assign(
+    new Error(
+      `weir-mesh needs Node ${needed} or newer, this is ${process.versions.node}: ${advice}`,
+    ),
+    { code: "NODE_TOO_OLD" },
+  );
 }

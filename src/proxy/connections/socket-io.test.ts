@@ -4,11 +4,12 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
+import { isDisconnected } from "./reset-socket.ts";
 import { readBorrowedBytes } from "./socket-reader.ts";
 import { writeBorrowedBytes, writeReusableBytes } from "./socket-writer.ts";
 
-async function connected() {
-  const server = createServer().listen(0, "127.0.0.1");
+async function connected(options = {}) {
+  const server = createServer(options).listen(0, "127.0.0.1");
   await once(server, "listening");
   const client = connect((server.address() as AddressInfo).port, "127.0.0.1");
   const [[accepted]] = await Promise.all([once(server, "connection"), once(client, "connect")]);
@@ -93,4 +94,11 @@ test("a socket reader keeps bytes in order when it is paused, resumed and stoppe
   accepted.pause();
   client.resetAndDestroy();
   expect(await once(accepted, "error")).toMatchObject([{ code: "ECONNRESET" }]);
+});
+
+test("a reset is detected on a socket that Node does not read", async () => {
+  const { client, accepted } = await connected({ pauseOnConnect: true });
+  expect(isDisconnected(accepted)).toBe(false);
+  client.resetAndDestroy();
+  await waitUntil("the reset", () => isDisconnected(accepted));
 });

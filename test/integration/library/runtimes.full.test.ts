@@ -10,10 +10,16 @@ import { runVitest } from "../../../scripts/test/run-vitest.ts";
 const run = promisify(execFile);
 const ROOT = join(import.meta.dirname, "../../..");
 const { engines, dependencies } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
-const lowest = (range: string) => [...(range.match(/\d+/g) ?? []), 0, 0].slice(0, 3).join(".");
+const lowest = (range: string) =>
+  [...(range.match(/[\d.]+/)?.[0].split(".") ?? []), 0, 0].slice(0, 3).join(".");
 
 /** The tests of the code that uses private interfaces of Node, undici and grpc-js. */
-const TESTS = ["test/integration/library", "src/apps/library", "src/proxy/connections"];
+const TESTS = [
+  "test/integration/library",
+  "src/apps/library",
+  "src/proxy/connections",
+  "src/shared/listener/admission",
+];
 
 /** Installs the given Node and undici versions into a temporary folder that later runs reuse. */
 async function installRuntime(node: string, undici: string) {

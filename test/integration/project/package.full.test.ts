@@ -163,6 +163,15 @@ test("importing the package in an unsupported Node version fails with a clear me
   expect(said).toMatch(/^NODE_TOO_OLD weir-mesh needs Node 22\.19 or newer, this is 22\.18\.0: /);
 });
 
+test.each(["23.11.0", "24.0.2"])(
+  "the library refuses Node %s, in which its HTTP/2 requests fail",
+  async (version) => {
+    const pretend = OLD_NODE.replace("22.18.0", version);
+    const said = await runProgramIn(folder, process.execPath, ["--import", pretend, "-e", IMPORT]);
+    expect(said).toMatch(/^NODE_TOO_OLD weir-mesh needs Node .*24\.1 or newer/);
+  },
+);
+
 test("an outdated Node installed on this machine gets a clear version error", async () => {
   const candidates = ["/usr/bin/node", "/usr/local/bin/node"].filter((path) => existsSync(path));
   for (const candidate of candidates) {
