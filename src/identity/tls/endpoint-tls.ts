@@ -1,7 +1,6 @@
 import type { OnReadOpts } from "node:net";
 import {
   type ConnectionOptions,
-  checkServerIdentity,
   connect,
   createSecureContext,
   type PeerCertificate,
@@ -13,6 +12,7 @@ import { invariant } from "../../shared/core/invariant.ts";
 import { type EndpointTls, MESH_TCP_PROTOCOL } from "../../shared/core/mesh-tls.ts";
 import { serviceSpiffeId } from "../../shared/core/spiffe-id.ts";
 import {
+  checkServerName,
   clientTlsOptions,
   MESH_TLS,
   tlsServerNameOptions,
@@ -62,7 +62,7 @@ export class TlsDialer {
         secureContext: this.#backendContext(tls),
         rejectUnauthorized: true,
         servername: tlsServerNameOptions(name).servername ?? "",
-        checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
+        checkServerIdentity: (_, certificate) => checkServerName(name, certificate),
       });
     }
     const socket: TLSSocket = this.#connectMesh(tls, protocols, options, (own, peer) => {

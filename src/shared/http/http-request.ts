@@ -10,7 +10,11 @@ import {
 } from "node:tls";
 import { constants, createBrotliDecompress, createUnzip } from "node:zlib";
 import { withoutBrackets } from "../core/host-port.ts";
-import { tlsServerNameOptions } from "../listener/tls-options.ts";
+import {
+  clientTlsOptions,
+  ipv6CheckOptions,
+  tlsServerNameOptions,
+} from "../listener/tls-options.ts";
 import {
   connectThroughProxy,
   nodeProxyFor,
@@ -66,7 +70,7 @@ export function clientSecureContext({
 }: Partial<ClientCertificate> = {}): SecureContext {
   const trusted = (): string[] => [...getCACertificates(), ...getCACertificates("system")];
   if (ca || (cert && key))
-    return createSecureContext({ ca: ca || trusted(), ...(cert && key && { cert, key }) });
+    return createSecureContext({ ...clientTlsOptions({ ca, cert, key }), ca: ca || trusted() });
   defaultContext ??= createSecureContext({ ca: trusted() });
   return defaultContext;
 }
@@ -118,6 +122,7 @@ async function startRequest(
   const { method = "GET", body, agent = false, hostname = withoutBrackets(url.hostname) } = options;
   const tls = url.protocol === "https:" && {
     secureContext: options.tls?.secureContext ?? clientSecureContext(),
+    ...ipv6CheckOptions(hostname),
     ...options.tls,
   };
   // biome-ignore lint/style/noProcessEnv: Node's proxy variables apply to the whole process, as they do for `fetch`.

@@ -3,6 +3,8 @@ import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import { MeshError, type MeshErrorCode } from "../core/mesh-error.ts";
 import { truncateText } from "../core/text.ts";
+import { parseRetryAfterMs } from "../http/retry-after.ts";
+import { checkServerName, clientTlsOptions } from "../listener/tls-options.ts";
 import { errorText } from "../network/error-text.ts";
 import { connectThroughProxy } from "../network/proxy-tunnel.ts";
 import type { Clock } from "../timing/clock.ts";
@@ -12,9 +14,9 @@ import type { ObjectFilter } from "./kubernetes-api-types.ts";
 
 /** The default idle timeout of a request: half of the API server's own limit. A page takes well under a second. */
 const SILENCE_MS = 30_000;
-/** The maximum number of retries after HTTP 429. */
+/** The maximum number of retries that a server can ask for. */
 const MAX_RETRIES = 5;
-const MAX_RETRY_AFTER_S = 30;
+const MAX_RETRY_AFTER_MS = 30_000;
 /** The page size of list requests. 100 full EndpointSlices are 2.6 MB. */
 const PAGE_OBJECTS = 100;
 const MAX_MESSAGE_CHARACTERS = 1_000;
@@ -37,6 +39,8 @@ export interface KubernetesRequest {
   readonly as?: string | undefined;
   /** The idle timeout: how long the server may send no data. */
   readonly silenceMs?: number;
+  /** If set, a server error is thrown at once, so that the caller can report it while waiting for `Retry-After`. */
+  readonly isRepeatedByCaller?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -72,11 +76,15 @@ export function kubernetesQueryPath(
 }
 
 /** The error for a failure that the server reported. `detail.info.status` is its HTTP status. */
-export function statusError({ code = 500, message = "" }: KubernetesStatus): MeshError {
+export function statusError(
+  { code = 500, message = "" }: KubernetesStatus,
+  retryAfterMs = 0,
+): MeshError {
   const kind = CODES[code] ?? (code >= 400 && code < 500 ? "INVALID_ARGUMENT" : "UNREACHABLE");
   const said = truncateText(message.trim(), MAX_MESSAGE_CHARACTERS);
   return new MeshError(kind, `Kubernetes responded ${code}: ${said}`, {
     info: { status: String(code) },
+    ...(retryAfterMs > 0 && { retryAfterMs }),
   });
 }
 
@@ -84,7 +92,7 @@ export function hasHttpStatus(error: unknown, status: number): boolean {
   return error instanceof MeshError && error.detail.info?.["status"] === String(status);
 }
 
-/** Sends requests to an API server, with current credentials, timeouts, and retries after 401 and 429. */
+/** Sends requests to an API server, with current credentials, timeouts, and retries after 401 and `Retry-After`. */
 export class KubeApiConnection {
   readonly #access: KubernetesAccess;
   readonly #clock: Clock;
@@ -97,7 +105,8 @@ export class KubeApiConnection {
     this.#http = access.server.startsWith("http:")
       ? process.getBuiltinModule("node:http")
       : process.getBuiltinModule("node:https");
-    this.#agent = new this.#http.Agent({ keepAlive: true });
+    const options = { keepAlive: true, checkServerIdentity: checkServerName };
+    this.#agent = new this.#http.Agent(options);
     if (access.proxy !== undefined) throughProxy(this.#agent, access.proxy);
   }
 
@@ -112,7 +121,11 @@ export class KubeApiConnection {
   }
 
   /** The pages of one consistent list. @throws MeshError, with the status 410 if that list has expired */
-  async *pages<T>(kind: KubernetesKind, filter: ObjectFilter, signal?: AbortSignal) {
+  async *pages<T>(
+    kind: KubernetesKind,
+    filter: ObjectFilter,
+    options?: Pick<KubernetesRequest, "signal" | "isRepeatedByCaller">,
+  ) {
     const as = filter.isMetadataOnly ? "PartialObjectMetadataList" : undefined;
     let next: string | undefined;
     do {
@@ -120,7 +133,7 @@ export class KubeApiConnection {
         limit: String(PAGE_OBJECTS),
         continue: next,
       });
-      const page: KubernetesListPage<T> = await this.call({ path, signal, as });
+      const page: KubernetesListPage<T> = await this.call({ ...options, path, as });
       // Do not mistake a 200 from a server other than Kubernetes for an empty list.
       if (!page?.metadata?.resourceVersion) throw this.failure("its response is no list");
       yield page;
@@ -139,9 +152,12 @@ export class KubeApiConnection {
       const { statusCode: code = 0, headers } = response;
       if (code >= 200 && code < 300) return response;
       const message = messageIn(await text(response).catch(errorText));
+      const retryAfterMs = Math.min(parseRetryAfterMs(headers) ?? 0, MAX_RETRY_AFTER_MS);
+      const isRetried =
+        code === 429 || (code >= 500 && retryAfterMs > 0 && !request.isRepeatedByCaller);
       if (code === 401 && refused === undefined) refused = credential;
-      else if (code === 429 && retries < MAX_RETRIES) await this.#wait(headers["retry-after"]);
-      else throw statusError({ code, message });
+      else if (isRetried && retries < MAX_RETRIES) await this.#wait(retryAfterMs || 1_000);
+      else throw statusError({ code, message }, retryAfterMs);
     }
   }
 
@@ -156,9 +172,8 @@ export class KubeApiConnection {
     this.#agent.destroy();
   }
 
-  #wait(retryAfter: string | undefined): Promise<void> {
-    const seconds = Math.min(Number(retryAfter) || 1, MAX_RETRY_AFTER_S);
-    return new Promise((resolve) => void this.#clock.after(seconds * 1_000, resolve));
+  #wait(delayMs: number): Promise<void> {
+    return new Promise((resolve) => void this.#clock.after(delayMs, resolve));
   }
 
   #send(
@@ -173,7 +188,13 @@ export class KubeApiConnection {
       ...(body && { "content-type": contentType }),
       ...(token && { authorization: `Bearer ${token}` }),
     };
-    const tls = { ca, cert, key, servername, rejectUnauthorized: !isUnverified };
+    const tls = {
+      ...clientTlsOptions({ ca }),
+      cert,
+      key,
+      servername,
+      rejectUnauthorized: !isUnverified,
+    };
     const options = { ...tls, method, headers, signal, agent: this.#agent };
     const content = body && Buffer.from(JSON.stringify(body));
     // Node sets no Content-Length for the body of a DELETE.

@@ -43,6 +43,8 @@ export interface CredentialPlugin {
   readonly apiVersion: string;
   readonly command: string;
   readonly interactiveMode?: string | undefined;
+  /** The `spec.cluster` of the ExecCredential, for a plugin with `provideClusterInfo`. */
+  readonly cluster?: object | undefined;
   readonly args?: readonly string[] | null | undefined;
   readonly env?: readonly { readonly name: string; readonly value: string }[] | null | undefined;
 }
@@ -71,7 +73,11 @@ export function pluginCredentials(plugin: CredentialPlugin, env: Environment): C
 
 async function runPlugin({ apiVersion, command, ...plugin }: CredentialPlugin, env: Environment) {
   const interactive = plugin.interactiveMode !== "Never" && isatty(0);
-  const info = { apiVersion, kind: "ExecCredential", spec: { interactive } };
+  const info = {
+    apiVersion,
+    kind: "ExecCredential",
+    spec: { interactive, cluster: plugin.cluster },
+  };
   const own = Object.fromEntries((plugin.env ?? []).map(({ name, value }) => [name, value]));
   const fail = (why: string): never => {
     throw new MeshError("UNAUTHENTICATED", `the credential plugin ${command} ${why}`);

@@ -29,6 +29,7 @@ const plugin = z.object({
   apiVersion: z.string(),
   command: z.string(),
   interactiveMode: text,
+  provideClusterInfo: z.boolean().nullish(),
   args: z.array(z.string()).nullish(),
   env: z.array(z.object({ name: z.string(), value: z.string() })).nullish(),
 });
@@ -41,6 +42,7 @@ const cluster = z.looseObject({
   server: z.url({ protocol: /^https?$/ }),
   "tls-server-name": text,
   "proxy-url": text,
+  extensions: entries,
 });
 
 const kubeconfigSchema = z.object({
@@ -117,13 +119,30 @@ function fromFiles(
     throw invalid(
       `${paths.join(", ")}: ${unsupported} is not supported; use \`kubectl proxy\`, or a token`,
     );
+  const ca = pemOf(place, "certificate-authority", folder);
   return {
     server: place.server,
-    ca: pemOf(place, "certificate-authority", folder),
+    ca,
     serverName: place["tls-server-name"],
     isUnverified: place["insecure-skip-tls-verify"] === true,
     proxy: proxyOf(place["proxy-url"] || proxyFromEnvironment(place.server, env)),
-    credential: credentialsOf(account.value, account.folder, env),
+    credential: credentialsOf(account.value, account.folder, env, clusterInfoOf(place, ca)),
+  };
+}
+
+/** Describes a cluster to a credential plugin. Source: client-go, `ConfigToExecCluster`. */
+function clusterInfoOf(place: z.infer<typeof cluster>, ca: string | undefined): object {
+  const forPlugin = place.extensions?.find(
+    ({ name }) => name === "client.authentication.k8s.io/exec",
+  );
+  return {
+    server: place.server,
+    "tls-server-name": place["tls-server-name"],
+    "insecure-skip-tls-verify": place["insecure-skip-tls-verify"],
+    "certificate-authority-data": ca && Buffer.from(ca).toString("base64"),
+    "proxy-url": place["proxy-url"],
+    "disable-compression": place["disable-compression"],
+    config: forPlugin?.["extension"] ?? null,
   };
 }
 
@@ -157,11 +176,15 @@ function credentialsOf(
   of: z.infer<typeof user>,
   folder: string,
   env: Environment,
+  clusterInfo: object,
 ): CredentialSource {
   const { exec, token, tokenFile } = of;
   if (exec) {
     const command = exec.command.includes("/") ? resolve(folder, exec.command) : exec.command;
-    return pluginCredentials({ ...exec, command }, env);
+    return pluginCredentials(
+      { ...exec, command, ...(exec.provideClusterInfo && { cluster: clusterInfo }) },
+      env,
+    );
   }
   const read = () => ({
     token: tokenFile === undefined ? token : readCredentialFile(resolve(folder, tokenFile)).trim(),

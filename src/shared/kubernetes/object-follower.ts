@@ -48,6 +48,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
   /** The resource version of each object, so that a repeated list reports only changed objects. */
   readonly #versions = new Map<string, string | undefined>();
   readonly #stopped = new AbortController();
+  readonly #request = { signal: this.#stopped.signal, isRepeatedByCaller: true };
   #version: string | undefined;
   #reported: string | undefined;
   #cancelRetry: (() => void) | undefined;
@@ -70,7 +71,8 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
   }
 
   async #run(): Promise<void> {
-    const { clock } = this.#deps;
+    const { clock, connection } = this.#deps;
+    let retryAfterMs = 0;
     try {
       for (let isUseful = true; isUseful; ) {
         this.#version ??= await this.#list();
@@ -82,9 +84,10 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
       }
     } catch (error) {
       if (!this.#stopped.signal.aborted) this.#failed(error);
+      retryAfterMs = connection.failure(error).detail.retryAfterMs ?? 0;
     }
     if (this.#stopped.signal.aborted) return;
-    this.#cancelRetry = clock.after(this.#backoff.nextMs(), () => void this.#run());
+    this.#cancelRetry = clock.after(retryAfterMs + this.#backoff.nextMs(), () => void this.#run());
   }
 
   async #list(): Promise<string> {
@@ -94,7 +97,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
     for await (const page of this.#deps.connection.pages<Given>(
       this.#kind,
       this.#options,
-      signal,
+      this.#request,
     )) {
       for (const object of page.items ?? []) missing.delete(this.#put(object));
       version = page.metadata.resourceVersion;
@@ -118,7 +121,12 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
     });
     const { signal } = this.#stopped;
     const as = this.#options.isMetadataOnly ? "PartialObjectMetadata" : undefined;
-    const response = await connection.open({ path, signal, as, silenceMs: WATCH_SILENCE_MS });
+    const response = await connection.open({
+      ...this.#request,
+      path,
+      as,
+      silenceMs: WATCH_SILENCE_MS,
+    });
     if (this.#reported !== undefined)
       log.info({ kind: this.#kind.plural }, "watching Kubernetes again");
     this.problem = undefined;
@@ -141,7 +149,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
       { namespace: this.#options.namespace },
       { limit: "1" },
     );
-    const request = { path, signal: this.#stopped.signal, as: "PartialObjectMetadataList" };
+    const request = { ...this.#request, path, as: "PartialObjectMetadataList" };
     const { metadata } = await this.#deps.connection.call<KubernetesListPage<unknown>>(request);
     return Number(metadata.resourceVersion) < Number(this.#version);
   }

@@ -1,5 +1,6 @@
-import { constants } from "node:crypto";
-import { isIP } from "node:net";
+import { constants, X509Certificate } from "node:crypto";
+import { isIP, isIPv6 } from "node:net";
+import { type ConnectionOptions, checkServerIdentity, type PeerCertificate } from "node:tls";
 import type { ClientCertificate, ServerCertificates } from "../tls/certificates.ts";
 
 /** The TLS handshake timeout, far above the two round trips needed. Node's 120 s would let slow clients hold sockets. */
@@ -50,15 +51,27 @@ export function serverTlsOptions(certificates: ServerCertificates) {
   };
 }
 
-/** Without a CA, the system's CAs apply. */
+/** Without a CA, the system's CAs apply. As in Go and Java, a given CA is trusted even if it is an intermediate. */
 export function clientTlsOptions({ ca, cert, key }: Partial<ClientCertificate> = {}) {
-  return { ...(ca && { ca }), ...(cert && key && { cert, key }) };
+  return { ...(ca && { ca, allowPartialTrustChain: true }), ...(cert && key && { cert, key }) };
 }
 
 /** Returns TLS options to verify the server as `host`. SNI is omitted for an IP address. Source: RFC 6066, 3. */
-export function tlsServerNameOptions(host: string): {
-  readonly host: string;
-  readonly servername?: string;
-} {
-  return isIP(host) === 0 ? { host, servername: host } : { host };
+export function tlsServerNameOptions(
+  host: string,
+): Pick<ConnectionOptions, "host" | "servername" | "checkServerIdentity"> {
+  return isIP(host) === 0 ? { host, servername: host } : { host, ...ipv6CheckOptions(host) };
+}
+
+/** Replaces Node's name check only for an IPv6 address, because a custom check can prevent connection reuse. */
+export function ipv6CheckOptions(host: string): Pick<ConnectionOptions, "checkServerIdentity"> {
+  return isIPv6(host) ? { checkServerIdentity: checkServerName } : {};
+}
+
+/** Node's own check rejects every IPv6 address in some releases, such as 22.23, 24.18 and 26.4 (nodejs/node#64144). */
+export function checkServerName(host: string, certificate: PeerCertificate): Error | undefined {
+  // `checkIP` throws for an address with a zone.
+  const isListed =
+    isIPv6(host) && !host.includes("%") && new X509Certificate(certificate.raw).checkIP(host);
+  return isListed ? undefined : checkServerIdentity(host, certificate);
 }

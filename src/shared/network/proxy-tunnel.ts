@@ -6,6 +6,7 @@ import type { Environment } from "../core/environment.ts";
 import { type HostPort, joinHostPort, withoutBrackets } from "../core/host-port.ts";
 import { isThisMachine } from "../core/loopback.ts";
 import { findNoProxyEntry } from "../core/proxy-variables.ts";
+import { tlsServerNameOptions } from "../listener/tls-options.ts";
 import { errorText } from "./error-text.ts";
 import { basicAuthFromUrl } from "./url-login.ts";
 
@@ -76,7 +77,7 @@ export async function connectThroughProxy(
   const port = Number(proxy.port || PROXY_PORTS[proxy.protocol]);
   const socket: Socket =
     proxy.protocol === "https:"
-      ? connectTls({ host, port, servername: isIP(host) === 0 ? host : "" })
+      ? connectTls({ ...tlsServerNameOptions(host), port })
       : connect({ host, port });
   if (signal !== undefined) addAbortSignal(signal, socket);
   const giveUp = (): void => void socket.destroy(new Error("it did not respond"));

@@ -2,6 +2,7 @@ import { request as secureRequest } from "node:https";
 import { isIP } from "node:net";
 import { isHealthyStatus } from "../core/status-ranges.ts";
 import { request } from "../http/node-http.ts";
+import { checkServerName } from "../listener/tls-options.ts";
 import { lookupHost } from "../network/host-lookup.ts";
 import type { HttpProbeTarget, Prober } from "./prober.ts";
 import { runProbeWithTimeout } from "./settle-probe.ts";
@@ -43,5 +44,5 @@ export const httpProber: Prober<HttpProbeTarget> = {
 function tlsOptions({ serverName, isTrusted }: NonNullable<HttpProbeTarget["tls"]>) {
   // SNI cannot carry an IP address, but Node still checks the address against the certificate.
   const servername = isIP(serverName) === 0 ? serverName : "";
-  return { servername, rejectUnauthorized: !isTrusted };
+  return { servername, rejectUnauthorized: !isTrusted, checkServerIdentity: checkServerName };
 }

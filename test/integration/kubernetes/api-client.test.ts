@@ -13,6 +13,7 @@ import { proxyFromEnvironment } from "../../../src/shared/network/proxy-tunnel.t
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { HAS_IPV6 } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
@@ -41,10 +42,21 @@ async function startFollowingPods(
   onTestFinished(() => followed.stop());
   const until = (check: () => boolean, stepMs = 500) =>
     waitUntil("the follower", () => check() || void clock.advance(stepMs));
-  return { server, followed, changes, until };
+  return { server, followed, changes, until, clock };
 }
 
 describe("following a Kubernetes resource kind", () => {
+  test("a server error is reported at once, and the next list waits for its Retry-After", async () => {
+    const { followed, until, clock } = await startFollowingPods(["a"], (server) => {
+      server.intercept = () =>
+        server.requests.length === 1 ? kubernetesErrorReply(504, "busy") : undefined;
+    });
+    await until(() => followed.problem?.includes("504") === true, 0);
+    const failedAtMs = clock.nowMs();
+    await until(() => followed.isListed, 100);
+    expect(clock.nowMs() - failedAtMs).toBeGreaterThanOrEqual(2_000);
+  });
+
   test("the Kubernetes client lists a resource kind in pages, and then watches it", async () => {
     const { server, followed, changes, until } = await startFollowingPods(
       Array.from({ length: 250 }, (_, i) => `p${i}`),
@@ -148,26 +160,29 @@ describe("following a Kubernetes resource kind", () => {
 });
 
 describe("a Kubernetes API request", () => {
-  test("an API request waits as long as a 429 specifies, and times out if the server hangs", async () => {
-    const [server, clock] = [await aFakeApiServer(), new FakeClock()];
-    const times: number[] = [];
-    server.intercept = () =>
-      times.push(clock.nowMs()) < 3 ? kubernetesErrorReply(429, "slow down") : "hang";
-    let code: string | undefined;
-    void server
-      .client(clock)
-      .list(PODS)
-      .catch((error) => {
-        code = error.code;
-      });
-    await waitUntil(
-      "the failure",
-      () => code ?? void clock.advance(times.length < 3 ? 500 : 10_000),
-    );
-    expect(code).toBe("TIMEOUT");
-    expect(times).toHaveLength(3);
-    expect((times[1] ?? 0) - (times[0] ?? 0)).toBeGreaterThanOrEqual(2_000);
-  });
+  test.each([429, 504])(
+    "an API request waits as long as a %i specifies, and times out if the server hangs",
+    async (status) => {
+      const [server, clock] = [await aFakeApiServer(), new FakeClock()];
+      const times: number[] = [];
+      server.intercept = () =>
+        times.push(clock.nowMs()) < 3 ? kubernetesErrorReply(status, "slow down") : "hang";
+      let code: string | undefined;
+      void server
+        .client(clock)
+        .list(PODS)
+        .catch((error) => {
+          code = error.code;
+        });
+      await waitUntil(
+        "the failure",
+        () => code ?? void clock.advance(times.length < 3 ? 500 : 10_000),
+      );
+      expect(code).toBe("TIMEOUT");
+      expect(times).toHaveLength(3);
+      expect((times[1] ?? 0) - (times[0] ?? 0)).toBeGreaterThanOrEqual(2_000);
+    },
+  );
 
   test("the Kubernetes client refuses to replace or remove an object that changed after it was read", async () => {
     const api = (await aFakeApiServer()).client();
@@ -228,6 +243,53 @@ describe("a kubeconfig", () => {
     await api.list(PODS);
     expect(server.requests.map(({ token }) => token)).toEqual(["t1", "t1", "t1", "t2"]);
   });
+
+  test.each([true, false])(
+    "an exec plugin gets the cluster only with provideClusterInfo (%s)",
+    async (provideClusterInfo) => {
+      const [server, folder] = [await aFakeApiServer(), scratchFolder()];
+      const script = `echo "$KUBERNETES_EXEC_INFO" > ${folder}/info; echo '{"status": {"token": "t"}}'`;
+      const exec = {
+        apiVersion: "v1",
+        command: "/bin/sh",
+        args: ["-c", script],
+        provideClusterInfo,
+      };
+      const cluster = { server: server.url, "certificate-authority-data": "Y2E=" };
+      const extensions = [
+        { name: "client.authentication.k8s.io/exec", extension: { audience: "a" } },
+      ];
+      await opened(folder, { ...cluster, extensions }, { exec }).list(PODS);
+      expect(JSON.parse(readFileSync(join(folder, "info"), "utf8")).spec.cluster).toEqual(
+        provideClusterInfo ? { ...cluster, config: { audience: "a" } } : undefined,
+      );
+    },
+  );
+
+  test.each(["127.0.0.1", ...(HAS_IPV6 ? ["[::1]"] : [])])(
+    "an intermediate CA verifies the server %s, and its sibling does not",
+    async (host) => {
+      const folder = scratchFolder();
+      const root = new TestCa(folder);
+      const [ca, sibling] = [
+        new TestCa(folder, "cluster", root),
+        new TestCa(folder, "other", root),
+      ];
+      const own = ca.issue({ names: "IP:127.0.0.1,IP:::1" });
+      const tls = { cert: readFileSync(own.cert) + ca.pem, key: readFileSync(own.key) };
+      const server = createServer(tls, (_, response) => response.end("{}"));
+      onTestFinished(() => void server.close());
+      await once(server.listen(0, host.replace(/[[\]]/g, "")), "listening");
+      const url = `https://${host}:${(server.address() as AddressInfo).port}`;
+      const get = ({ path }: TestCa) =>
+        opened(folder, { server: url, "certificate-authority": path }, {}).get(
+          PODS,
+          pod("a").metadata,
+        );
+      expect(await get(ca)).toEqual({});
+      await expect(get(sibling)).rejects.toThrow(/certificate/);
+    },
+  );
 
   test("the prompt of a kubeconfig's exec plugin is shown while the plugin waits", async () => {
     const [server, folder] = [await aFakeApiServer(), scratchFolder()];

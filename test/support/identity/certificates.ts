@@ -27,7 +27,8 @@ export class TestCa {
   readonly #name: string;
   #issued = 0;
 
-  constructor(folder: string, name = "test-ca") {
+  /** @param parent makes this CA an intermediate */
+  constructor(folder: string, name = "test-ca", parent?: TestCa) {
     skipWithout("openssl");
     this.#folder = folder;
     this.#name = name;
@@ -35,6 +36,7 @@ export class TestCa {
     openssl("req", "-x509", "-new", "-key", this.#keyPath, "-days", "30", "-out", this.path, [
       "-subj",
       `/CN=${name}`,
+      ...(parent ? ["-CA", parent.path, "-CAkey", parent.#keyPath] : []),
     ]);
   }
 

@@ -171,7 +171,7 @@ export class FakeApiServer {
     const isList = request.method === "GET" && name === undefined;
     const [status, reply] = own ?? (isList ? this.#list(request) : this.#change(request));
     response
-      .writeHead(status, status === 429 ? { "retry-after": "2" } : {})
+      .writeHead(status, status === 429 || status === 504 ? { "retry-after": "2" } : {})
       .end(JSON.stringify(reply));
   }
 

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { checkServerIdentity, type PeerCertificate, connect as tlsConnect } from "node:tls";
+import { type PeerCertificate, connect as tlsConnect } from "node:tls";
 import type {
   CertificateFacts,
   PortInspector,
@@ -10,6 +10,7 @@ import { hostOf, splitHostPort } from "../../../shared/core/host-port.ts";
 import { readTextFile } from "../../../shared/files/text-file.ts";
 import { type HttpResponse, sendHttpRequest } from "../../../shared/http/http-request.ts";
 import { dial } from "../../../shared/listener/dial.ts";
+import { checkServerName, clientTlsOptions } from "../../../shared/listener/tls-options.ts";
 import { systemNetwork } from "../../../shared/network/local-network.ts";
 import { listAnnouncedAgents } from "../../../shared/process/announced-agents.ts";
 
@@ -123,7 +124,7 @@ function handshake(
       rejectUnauthorized: false,
       ALPNProtocols: ["h2", "http/1.1"],
       ...(isIP(serverName) === 0 ? { servername: serverName } : {}),
-      ...(ca === undefined ? {} : { ca }),
+      ...clientTlsOptions({ ca: ca?.toString() }),
     });
     const settle = (result: Handshake | undefined): void => {
       socket.destroy();
@@ -153,7 +154,7 @@ async function certificate(
     names: peer.subjectaltname ?? nameOf(peer.subject),
     validFromMs: Date.parse(peer.valid_from),
     validUntilMs: Date.parse(peer.valid_to),
-    hostProblem: checkServerIdentity(serverName, peer)?.message ?? "",
+    hostProblem: checkServerName(serverName, peer)?.message ?? "",
     trustProblem: NOT_ABOUT_TRUST.some((code) => problem.includes(code)) ? "" : problem,
   };
 }

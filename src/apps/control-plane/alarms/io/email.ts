@@ -3,6 +3,7 @@ import { connect, isIP, type Socket } from "node:net";
 import { hostname } from "node:os";
 import type { SMTPTransportOptions } from "nodemailer";
 import { splitHostPort } from "../../../../shared/core/host-port.ts";
+import { clientTlsOptions, ipv6CheckOptions } from "../../../../shared/listener/tls-options.ts";
 import { errorText } from "../../../../shared/network/error-text.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
 import type { SendResult } from "../alarm-channel.ts";
@@ -158,7 +159,11 @@ function transportOptions({ server, user, password, ...more }: MailServer): SMTP
     secure: port === TLS_PORT,
     requireTLS: requireTls,
     ...(user !== undefined && { auth: { user, pass: password ?? "" } }),
-    tls: { ...(ca && { ca }), ...(serverName && { servername: serverName }) },
+    tls: {
+      ...clientTlsOptions({ ca }),
+      ...ipv6CheckOptions(host),
+      ...(serverName && { servername: serverName }),
+    },
     // nodemailer counts the wait for the greeting towards the connection timeout.
     connectionTimeout: GREETING_TIMEOUT_MS,
     greetingTimeout: GREETING_TIMEOUT_MS,
