@@ -1,0 +1,27 @@
+import { cpSync } from "node:fs";
+import { expect, test } from "vitest";
+import {
+  openAddressFile,
+  openRegistrationFile,
+} from "../../src/apps/agent/docker/io/state-files.ts";
+import type { CacheDirectory } from "../../src/apps/agent/runtime/io/state-directory.ts";
+import { quietLog } from "../support/control-plane/control-plane.ts";
+import { scratchFolder } from "../support/harness/scratch-folder.ts";
+import { DOCKER_ADDRESSES, DOCKER_REGISTRATIONS, DOCKER_SUBNET } from "./fixtures/contents.ts";
+import { fixturePath } from "./state-folder.ts";
+
+function copyOf(commit: string): CacheDirectory {
+  const path = scratchFolder();
+  cpSync(fixturePath(commit), path, { recursive: true });
+  return { path, mayWrite: () => true };
+}
+
+test("a Docker agent's service addresses written by commit 2359d23c load completely", () => {
+  expect(openAddressFile(copyOf("2359d23c"), DOCKER_SUBNET, quietLog).saved).toEqual(
+    DOCKER_ADDRESSES,
+  );
+});
+
+test("a Docker agent's registrations written by commit cadd6688 load completely", () => {
+  expect(openRegistrationFile(copyOf("cadd6688"), quietLog).saved).toEqual(DOCKER_REGISTRATIONS);
+});
