@@ -4,29 +4,38 @@ import { type HostPort, splitHostPort } from "../../../../shared/core/host-port.
 import { withLengthPrefix } from "../../../../shared/dns/dns-listener.ts";
 import { HEADER_BYTES } from "../../../../shared/dns/dns-query.ts";
 
-/** Leaves time for a second server within the 5 s that resolvers wait by default. */
-const TIMEOUT_MS = 2_000;
+/** Docker's resolver waits this long for the agent, so the servers share this time. */
+const TOTAL_TIMEOUT_MS = 4_000;
+
+/** Docker and the C libraries use at most three servers, so further servers do not shorten the shares. */
+const MAX_SHARES = 3;
+
+/** SERVFAIL, NOTIMP and REFUSED describe the server and not the name, so another server may have the answer. */
+const SERVER_FAILURES = [2, 4, 5];
 
 type Settle = (response?: Buffer) => void;
 
-/** Sends a query unchanged to each server in turn. @returns the first response; `undefined` if no server responds */
+/** Sends a query unchanged to each server in turn. @returns the first answer, or else the last failure; `undefined` if no server responds */
 export async function forwardDnsQuery(
   query: Buffer,
   transport: "udp" | "tcp",
   servers: readonly string[],
 ): Promise<Buffer | undefined> {
+  let failure: Buffer | undefined;
   for (const server of servers) {
     const { promise, resolve } = Promise.withResolvers<Buffer | undefined>();
     const settle: Settle = (response) => resolve(response);
     const target = isIP(server) ? { host: server, port: 53 } : splitHostPort(server);
     const close = (transport === "udp" ? askByUdp : askByTcp)(query, target, settle);
-    const timer = setTimeout(settle, TIMEOUT_MS);
+    const timer = setTimeout(settle, TOTAL_TIMEOUT_MS / Math.min(servers.length, MAX_SHARES));
     const response = await promise;
     clearTimeout(timer);
     close();
-    if (response !== undefined) return response;
+    if (response === undefined || response.length < HEADER_BYTES) continue;
+    if (!SERVER_FAILURES.includes(response.readUInt8(3) & 0xf)) return response;
+    failure = response;
   }
-  return undefined;
+  return failure;
 }
 
 /** Each query has its own socket, whose random port makes responses hard to forge. Source: RFC 5452, 9.2. */
