@@ -41,6 +41,8 @@ export const KEY_SET_FILE: FileFormat = { magic: "weir-key-set", version: 1 };
 
 /** The subnet of a Docker agent and the address of each service in it, as JSON. */
 export const DOCKER_ADDRESSES_FILE: FileFormat = { magic: "weir-docker-addresses", version: 1 };
+/** The Weir labels and stop signals of the images of a Docker agent's containers, as JSON. */
+export const DOCKER_IMAGES_FILE: FileFormat = { magic: "weir-docker-images", version: 1 };
 /** The registrations of a Docker agent's containers, as JSON. */
 export const DOCKER_REGISTRATIONS_FILE: FileFormat = {
   magic: "weir-docker-registrations",

@@ -1,10 +1,14 @@
+import { once } from "node:events";
 import type { ServerResponse } from "node:http";
+import { connect } from "node:net";
 import { decode, encode } from "dns-packet";
 import { describe, expect, test } from "vitest";
 import { forwardDnsQuery } from "../../../src/apps/agent/docker/io/forward-dns.ts";
 import { openRegistrationFile } from "../../../src/apps/agent/docker/io/state-files.ts";
+import { splitHostPort } from "../../../src/shared/core/host-port.ts";
 import { postFrom, resolveFrom } from "../../support/docker/container-calls.ts";
 import { aDockerHost } from "../../support/docker/docker-host.ts";
+import { RECORDING_TEXT } from "../../support/docker/fake-engine.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -53,6 +57,91 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     const first = call(early, "orders.weir", second);
     early.play("create", "start");
     expect([await first, await call(early)]).toEqual(["200 second", `200 a ${AS_WEB}`]);
+  });
+
+  test("does not give a waiting call the identity of the next container at its address", async () => {
+    const { engine, web, run, call, redirected } = await aDockerHost();
+    await run("a", 3);
+    await answers(() => call(web), `200 a ${AS_WEB}`);
+    const successor = engine.container("successor", 4, { service: "web" });
+    const target = splitHostPort(redirected(await resolveFrom(web, "orders.weir")));
+    const former = connect({ ...target, localAddress: successor.address });
+    former.write("POST / HTTP/1.1\r\nHost: orders\r\nConnection: close\r\n\r\n");
+    const outcome = once(former, "data").then(String, String);
+    // The listener accepts in order, so the former container's call is waiting after this call.
+    await call(web);
+    const acceptedByMs = Date.now();
+    await waitUntil("the clock has advanced", () => Date.now() > acceptedByMs);
+    successor.play("create", "start");
+    expect(await outcome).toContain("ECONNRESET");
+    expect(await call(successor)).toBe(`200 a ${AS_WEB}`);
+  });
+
+  test("gives a container of compose run an identity, but no requests", async () => {
+    const { engine, port, serve, run, call, lists } = await aDockerHost();
+    const task = engine.container("task", 4, {});
+    task.changes = {
+      Config: {
+        Labels: {
+          "weir.mesh/service": "orders",
+          "weir.mesh/port": String(port),
+          "com.docker.compose.oneoff": "True",
+        },
+      },
+    };
+    await serve(task, port, (_, response) => response.end());
+    task.play("create", "start", "healthy");
+    await run("a", 3);
+    await answers(() => call(task), "200 a spiffe://weir/ns/default/svc/orders");
+    await lists("a healthy");
+  });
+
+  test("warns about NET_RAW in a container that shares a member's network namespace [full]", async () => {
+    const { cluster, engine, web } = await aDockerHost();
+    const sidecar = engine.container("sidecar", 3, {});
+    sidecar.changes = {
+      HostConfig: { NetworkMode: `container:${web.id}`, CapDrop: [] },
+      NetworkSettings: { Networks: {} },
+    };
+    sidecar.play("create", "start");
+    await waitUntil(async () => {
+      const check = await runWeirCheck(
+        "--server",
+        cluster.address,
+        "--identity",
+        cluster.operatorFolder,
+      );
+      expect(check.of("container-misconfigured")).toMatch(/container sidecar .*NET_RAW/);
+    });
+  });
+
+  test("gives out a service address only after its rule is installed", async () => {
+    const { web, run, lists, networkTool, rules } = await aDockerHost();
+    await run("a", 3);
+    await lists("a healthy");
+    networkTool.mockRejectedValueOnce(new Error("nft has failed"));
+    const address = await waitUntil("the name resolves", () =>
+      resolveFrom(web, "orders.weir").catch(() => undefined),
+    );
+    expect(rules()).toContain(address);
+  });
+
+  test("restores its rules while Docker hangs [full]", async () => {
+    const { engine, networkTool, rules } = await aDockerHost();
+    engine.faults.set("weir-mesh", "hang");
+    await networkTool("nft", ["delete"]);
+    // The limit ends before the request to Docker times out.
+    await waitUntil(() => expect(rules()).toContain("dnat"), { timeoutMs: 25_000 });
+  });
+
+  test("keeps a container in the mesh across a restart after a rebuild has deleted its image", async () => {
+    const { agent, engine, startAgent, web, run, call, lists } = await aDockerHost();
+    await run("a", 3);
+    await lists("a healthy");
+    await agent.stop();
+    engine.faults.set(JSON.parse(RECORDING_TEXT).summary.ImageID, 404);
+    await startAgent();
+    await answers(() => call(web), `200 a ${AS_WEB}`);
   });
 
   test("follows Docker's health, and refuses connections to a TCP service that is down", async () => {

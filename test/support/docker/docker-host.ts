@@ -35,9 +35,9 @@ export async function aDockerHost(nameServers: readonly string[] = []) {
       fileText,
     }) as DockerConfig;
   let rules = "";
-  const networkTool: NetworkTool = async (_, [verb], script) => {
+  const networkTool = vi.fn<NetworkTool>(async (_, [verb], script) => {
     rules = verb === "delete" ? "" : (script ?? rules);
-  };
+  });
   const startAgent = async () => {
     const agent = await runDockerAgent(config(), "test", { networkTool, nameServers });
     onTestFinished(() => agent.stop());
@@ -67,6 +67,7 @@ export async function aDockerHost(nameServers: readonly string[] = []) {
     port,
     config,
     startAgent,
+    networkTool,
     redirected,
     serve,
     agent: await startAgent(),

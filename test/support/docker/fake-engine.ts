@@ -18,12 +18,42 @@ export type RecordedStep =
   | "remove";
 
 export interface FakeContainer {
+  readonly id: string;
   readonly name: string;
   readonly address: string;
   /** The signals that clients of the engine have sent. */
   readonly signals: number[];
   /** Takes on each step's recorded state, and emits the step's recorded events. */
   play(...steps: RecordedStep[]): void;
+  /** Plays steps whose events are lost. */
+  playSilently(...steps: RecordedStep[]): void;
+  /** Replaces fields in the sections of the inspection, from the next step on. */
+  changes: Readonly<Record<string, object>>;
+}
+
+interface Inspection {
+  readonly Name: string;
+  readonly State: { readonly Status: string; readonly Health?: { readonly Status: string } };
+  readonly Config: { readonly Labels: object };
+  readonly HostConfig: { readonly NetworkMode: string };
+  readonly NetworkSettings: { readonly Networks: object };
+}
+
+/** Returns the fields of a list entry that follow from the container's state. */
+function summarize({ Name, State, Config, HostConfig, NetworkSettings }: Inspection): object {
+  const note =
+    State.Status === "paused"
+      ? "Paused"
+      : State.Health?.Status.replace("starting", "health: starting");
+  const isUp = ["running", "paused"].includes(State.Status);
+  return {
+    Names: [Name],
+    State: State.Status,
+    Status: isUp ? `Up 1 second (${note})` : "",
+    Labels: Config.Labels,
+    HostConfig: { NetworkMode: HostConfig.NetworkMode },
+    NetworkSettings: { Networks: NetworkSettings.Networks },
+  };
 }
 
 interface RecordedEvent {
@@ -42,11 +72,12 @@ export class FakeEngine {
   readonly paths: string[] = [];
   /** The body of the request that created the network. */
   createdNetwork: unknown;
+  /** How the requests for a container id, image id or network name fail. */
+  readonly faults = new Map<string, number | "hang">();
+  /** The kinds of events that are not emitted. */
+  lostActions: readonly string[] = [];
   readonly #recording;
-  readonly #containers = new Map<
-    string,
-    { inspection: { State: { Status: string } }; signals: number[] }
-  >();
+  readonly #containers = new Map<string, { inspection: Inspection; signals: number[] }>();
   readonly #events: RecordedEvent[] = [];
   readonly #streams = new Set<(event: RecordedEvent) => void>();
   readonly #server = createServer((request, response) => {
@@ -86,7 +117,7 @@ export class FakeEngine {
     );
     const signals: number[] = [];
     let startedAt = new Date(0);
-    const play = (step: RecordedStep): void => {
+    const play = (step: RecordedStep, isSilent: boolean): void => {
       const { events, inspection } = JSON.parse(
         JSON.stringify(steps[step])
           .replaceAll(summary.Id, id)
@@ -97,16 +128,32 @@ export class FakeEngine {
       if (step === "remove") this.#containers.delete(id);
       else {
         Object.assign(inspection.Config, { Labels, StopTimeout: graceSeconds });
+        for (const [section, fields] of Object.entries(container.changes))
+          Object.assign(inspection[section], fields);
         inspection.State.StartedAt = startedAt.toISOString();
         this.#containers.set(id, { inspection, signals });
       }
       for (const recorded of events) {
+        if (isSilent || this.lostActions.includes(recorded.Action)) continue;
         const event = { ...recorded, timeNano: (Date.now() + 0.5) * 1e6 };
         this.#events.push(event);
         for (const send of this.#streams) send(event);
       }
     };
-    return { name, address, signals, play: (...played) => played.forEach(play) };
+    const container: FakeContainer = {
+      id,
+      name,
+      address,
+      signals,
+      changes: {},
+      play(...played) {
+        for (const step of played) play(step, false);
+      },
+      playSilently(...played) {
+        for (const step of played) play(step, true);
+      },
+    };
+    return container;
   }
 
   #respond({ pathname, searchParams: query }: URL, body: string, response: ServerResponse): void {
@@ -118,7 +165,10 @@ export class FakeEngine {
       void response
         .writeHead(status, { ...ping, "api-version": this.apiVersion })
         .end(JSON.stringify(content));
-    if (pathname === "/_ping") send(200);
+    const fault = this.faults.get(id);
+    if (fault === "hang") return;
+    if (fault !== undefined) send(fault, { message: "injected fault" });
+    else if (pathname === "/_ping") send(200);
     else if (kind === "events") this.#stream(query, response);
     else if (kind === "images") send(200, image);
     else if (kind === "networks" && id === "create") {
@@ -131,7 +181,7 @@ export class FakeEngine {
         Array.from(this.#containers, ([Id, { inspection }]) => ({
           ...summary,
           Id,
-          State: inspection.State.Status,
+          ...summarize(inspection),
         })),
       );
     else if (container === undefined) send(404, steps.remove.inspection);

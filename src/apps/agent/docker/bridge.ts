@@ -2,6 +2,7 @@ import { getServers } from "node:dns";
 import type { Socket } from "node:net";
 import { resetSocket } from "../../../proxy/connections/reset-socket.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import { listenForDns } from "../../../shared/dns/dns-listener.ts";
 import { errorCodeAndMessage } from "../../../shared/network/error-text.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
@@ -45,13 +46,13 @@ export async function openBridge(
   options: BridgeOptions,
   cleanup: CleanupStack,
 ): Promise<() => string | undefined> {
-  const { clock, log, engine, containers, host, cache, containersRead } = deps;
+  const { clock, log, engine, containers, host, cache } = deps;
   const { networkTool = runNetworkTool, nameServers = getServers() } = options;
   const subnet = deps.config().docker;
   const dns = new ContainerDns({
     subnet,
     nameServers,
-    serviceAt: (address) => containersRead.then(() => containers.serviceAt(address)),
+    serviceAt: (address) => identifyCaller(deps, address),
     addressOf: (service) => addresses.resolve(service),
   });
   // The DNS port opens first, so that a second agent on the host fails before it changes the first agent's rules.
@@ -82,39 +83,59 @@ export async function openBridge(
   cleanup.defer(() => addresses.stop());
   await addresses.review();
 
+  // The checks are independent, so that the rules are restored even while Docker hangs.
+  const networkProblem = keepChecking(deps, cleanup, () => engine.ensureNetwork(subnet));
+  const rulesProblem = keepChecking(deps, cleanup, async () => {
+    await network.ensure();
+    await addresses.review();
+  });
+  return () => rulesProblem() ?? networkProblem() ?? addresses.problem;
+}
+
+/** Repeats a check, one run at a time. @returns a function that returns the failure of the last run */
+function keepChecking(
+  { clock, log }: BridgeDependencies,
+  cleanup: CleanupStack,
+  check: () => Promise<void>,
+): () => string | undefined {
   let problem: string | undefined;
   let [isChecking, isClosed] = [false, false];
-  const check = async (): Promise<void> => {
+  const run = async (): Promise<void> => {
     if (isChecking) return;
     isChecking = true;
-    let found = await engine.ensureNetwork(subnet).then(() => undefined, errorMessage);
-    if (isClosed) return;
-    found = await network.ensure().then(() => found, errorMessage);
-    await addresses.review();
-    if (found !== undefined && found !== problem) log.error({}, found);
+    const found = await check().then(() => undefined, errorMessage);
+    if (found !== undefined && found !== problem && !isClosed) log.error({}, found);
     [problem, isChecking] = [found, false];
   };
-  cleanup.defer(repeatEvery(clock, CHECK_MS, () => void check()));
+  cleanup.defer(repeatEvery(clock, CHECK_MS, () => void run()));
   cleanup.defer(() => {
     isClosed = true;
   });
-  return () => problem ?? addresses.problem;
+  return () => problem;
+}
+
+async function identifyCaller(
+  { clock, containers, containersRead }: BridgeDependencies,
+  address: string,
+): Promise<ServiceKey | undefined> {
+  const calledAtMs = clock.wallMs();
+  await containersRead;
+  return containers.serviceAt(address, calledAtMs);
 }
 
 /** Hands a connection to the proxy of the calling container's service, which gives the call its identity. */
 async function serveCall(
-  { containers, proxies, containersRead }: BridgeDependencies,
+  deps: BridgeDependencies,
   socket: Socket,
   called: string,
   refused: (why: string) => void,
 ): Promise<void> {
   const source = socket.remoteAddress ?? "";
-  await containersRead;
-  const service = await containers.serviceAt(source);
+  const service = await identifyCaller(deps, source);
   const proxy =
     service === undefined
       ? `no container with valid Weir labels has the address ${source}`
-      : await proxies.open(service).catch(errorMessage);
+      : await deps.proxies.open(service).catch(errorMessage);
   if (typeof proxy !== "string") return proxy.serve(socket, called, refused);
   refused(proxy);
   resetSocket(socket);

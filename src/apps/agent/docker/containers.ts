@@ -34,7 +34,9 @@ export class Containers {
       this.#byAddress.delete(known.container.address);
     if (
       container === undefined ||
-      (!container.isOnBridge && Object.keys(container.labels).length === 0)
+      (!container.isOnBridge &&
+        !container.sharesBridgeAddress &&
+        Object.keys(container.labels).length === 0)
     ) {
       this.#byId.delete(id);
       void known?.leave(0, { ...known.container, state: "exited", address: "" });
@@ -48,8 +50,12 @@ export class Containers {
     for (const [resume, address] of this.#waiting) if (address === container.address) resume();
   }
 
-  /** Identifies a caller. @returns `undefined` if no container with valid labels has the address */
-  async serviceAt(address: string): Promise<ServiceKey | undefined> {
+  /**
+   * Identifies a caller.
+   * @param calledAtMs the wall-clock time at which the call arrived
+   * @returns `undefined` if no container with valid labels had the address at that time
+   */
+  async serviceAt(address: string, calledAtMs: number): Promise<ServiceKey | undefined> {
     const { clock, config } = this.#deps;
     if (
       !this.#byAddress.has(address) &&
@@ -63,7 +69,12 @@ export class Containers {
       cancel();
       this.#waiting.delete(resolve);
     }
-    return this.#byAddress.get(address)?.membership?.service;
+    const caller = this.#byAddress.get(address);
+    // The caller may have exited during the wait, and Docker reuses addresses immediately. A time in the future only
+    // means that the clock was set back.
+    const connectedAtMs = caller?.container.connectedAtMs ?? 0;
+    const isSuccessor = calledAtMs < connectedAtMs && connectedAtMs <= clock.wallMs();
+    return isSuccessor ? undefined : caller?.membership?.service;
   }
 
   /** Returns the ports of each container of a service, including containers that are not running. */

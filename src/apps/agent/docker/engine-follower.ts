@@ -2,7 +2,13 @@ import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { pause } from "../../../shared/timing/pause.ts";
-import type { Container, SentSignal } from "./core/container.ts";
+import {
+  type Container,
+  type ListedContainer,
+  MAX_GRACE_SECONDS,
+  matchesListing,
+  type SentSignal,
+} from "./core/container.ts";
 import { NETWORK_NAME } from "./core/subnet.ts";
 import type { DockerEngine } from "./io/engine.ts";
 import type { EngineEvent } from "./io/engine-responses.ts";
@@ -12,8 +18,8 @@ const RETRY_MS = 500;
 /** The interval of full comparisons, which detect a hanging engine and repair the effect of lost events. */
 const COMPARE_MS = 30_000;
 
-/** How far back Docker replays events, so that a stop that began while the agent was away is completed. */
-const REPLAY_MS = 120_000;
+/** Docker replays at most 256 events of this period, so that a stop that began while the agent was away is completed. */
+const REPLAY_MS = MAX_GRACE_SECONDS * 1_000;
 
 /** Limits the load that a full comparison puts on the engine. */
 const PARALLEL_INSPECTIONS = 8;
@@ -32,6 +38,11 @@ export interface EngineFollowerOptions {
 interface FollowedContainer {
   container: Container | undefined;
   signals: readonly SentSignal[];
+  connectedAtMs: number | undefined;
+  /** When the inspection that returned `container` began. That state already reflects all earlier events. */
+  inspectedAtMs: number;
+  /** Whether the last list showed that the container has no address on the bridge, and no event has arrived since. */
+  isOffBridge: boolean;
   /** Whether an event arrived after the last inspection began. */
   isStale: boolean;
   inspection: Promise<void> | undefined;
@@ -94,18 +105,14 @@ export class EngineFollower {
   async #readEvents(signal: AbortSignal): Promise<void> {
     const startMs = this.#options.clock.wallMs();
     for await (const event of this.#options.engine.events(startMs - REPLAY_MS, signal))
-      this.#handle(event, startMs);
+      this.#handle(event);
     throw new Error("Docker has ended its event stream");
   }
 
   async #keepComparing(signal: AbortSignal, onCompared: () => void): Promise<void> {
     const { engine, clock, log } = this.#options;
     for (let isFirst = true; ; isFirst = false) {
-      const states = await engine.list();
-      const ids = [...new Set([...this.#followed.keys(), ...states.keys()])];
-      const due = ids
-        .filter((id) => isFirst || states.get(id) !== this.#followed.get(id)?.container?.state)
-        .values();
+      const due = this.#compare(await engine.list(), isFirst).values();
       await Promise.all(
         Array.from({ length: PARALLEL_INSPECTIONS }, async () => {
           for (const id of due) await this.#refresh(id);
@@ -119,16 +126,29 @@ export class EngineFollower {
     }
   }
 
-  #handle(
-    { Type, Action, Actor: { ID, Attributes }, timeNano }: EngineEvent,
-    startMs: number,
-  ): void {
+  /** Returns the containers that need an inspection. */
+  #compare(list: ReadonlyMap<string, ListedContainer>, isFirst: boolean): string[] {
+    const due: string[] = [];
+    for (const id of new Set([...this.#followed.keys(), ...list.keys()])) {
+      const [listed, followed] = [list.get(id), this.#entryOf(id)];
+      followed.isOffBridge = listed?.address === "";
+      // An unrelated container that hangs in Docker must not delay the agent's start.
+      if (listed?.isUnrelated && followed.container === undefined) continue;
+      if (isFirst || !matchesListing(followed.container, listed)) due.push(id);
+    }
+    return due;
+  }
+
+  #handle({ Type, Action, Actor: { ID, Attributes }, timeNano }: EngineEvent): void {
     const id =
       Type === "network" ? Attributes["name"] === NETWORK_NAME && Attributes["container"] : ID;
     if (!id) return;
     const atMs = timeNano / 1e6;
     const followed = this.#entryOf(id);
     const { container, signals } = followed;
+    followed.isOffBridge = false;
+    // Older engines set StartedAt after the process has started, so only this event precedes all of its calls.
+    if (Action === "connect") followed.connectedAtMs = Math.floor(atMs);
     if (Action === "kill") {
       const others = signals.filter((one) => one.atMs !== atMs);
       followed.signals = [...others, { signal: Number(Attributes["signal"]), atMs }].slice(
@@ -141,10 +161,25 @@ export class EngineFollower {
     if (
       hasLostAddress &&
       container !== undefined &&
-      atMs >= Math.max(startMs, container.startedAtMs)
+      atMs >= Math.max(followed.inspectedAtMs, container.startedAtMs)
     )
-      this.#publish(id, { ...container, address: "" });
+      this.#presumeExited(container);
     void this.#refresh(id);
+  }
+
+  /** Until an inspection tells more, the container gets no requests, and no signal that could reach its next process. */
+  #presumeExited(container: Container): void {
+    this.#publish(container.id, { ...container, state: "exited", address: "" });
+  }
+
+  /** Takes a container's address from its previous holder, whose events may have been lost. */
+  #claimAddress({ id, address }: Container): void {
+    if (address === "") return;
+    for (const { container: other } of this.#followed.values()) {
+      if (other?.address !== address || other.id === id) continue;
+      this.#presumeExited(other);
+      this.#options.clock.after(RETRY_MS, () => void this.#refresh(other.id));
+    }
   }
 
   /** Resolves after one attempt to read the container's current state, and never rejects. */
@@ -161,12 +196,18 @@ export class EngineFollower {
     try {
       while (followed.isStale) {
         followed.isStale = false;
+        const beganAtMs = clock.wallMs();
         const container = await engine.inspect(id);
         followed.failure = undefined;
-        if (!followed.isStale) this.#publish(id, container);
+        if (followed.isStale) continue;
+        followed.inspectedAtMs = beganAtMs;
+        if (container !== undefined) this.#claimAddress(container);
+        this.#publish(id, container && { ...container, connectedAtMs: followed.connectedAtMs });
       }
       followed.inspection = undefined;
     } catch (error) {
+      // Docker can never inspect a container with damaged storage. The next comparison tries again.
+      if (followed.isOffBridge) return this.#publish(id, undefined);
       followed.failure = errorMessage(error);
       clock.after(RETRY_MS, () => {
         followed.inspection = undefined;
@@ -186,6 +227,9 @@ export class EngineFollower {
     const followed = this.#followed.get(id) ?? {
       container: undefined,
       signals: [],
+      connectedAtMs: undefined,
+      inspectedAtMs: 0,
+      isOffBridge: false,
       isStale: false,
       inspection: undefined,
       failure: undefined,

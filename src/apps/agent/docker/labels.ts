@@ -92,7 +92,7 @@ export function readMembership(
   return {
     service: serviceKey(namespace, service),
     local:
-      ports.length === 0
+      ports.length === 0 || container.isOneOff
         ? undefined
         : readInstance(container, { service, ports }, instance, {
             namespace,

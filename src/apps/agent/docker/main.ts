@@ -29,7 +29,8 @@ import type { DockerConfig } from "./config.ts";
 import { Containers } from "./containers.ts";
 import { EngineFollower } from "./engine-follower.ts";
 import { DockerEngine } from "./io/engine.ts";
-import { openRegistrationFile } from "./io/state-files.ts";
+import { openImageFile, openRegistrationFile } from "./io/state-files.ts";
+import { KnownImages } from "./known-images.ts";
 import { SavedRegistrations } from "./saved-registrations.ts";
 import { ServiceProxies } from "./service-proxies.ts";
 
@@ -167,6 +168,9 @@ async function serveContainers(
     log,
   );
   cleanup.defer(() => registrations.stop());
+  const images = new KnownImages(openImageFile(cache, log), clock, log);
+  cleanup.defer(() => images.stop());
+  engine.useImageCache(images);
   const deps = {
     registrations,
     clock,

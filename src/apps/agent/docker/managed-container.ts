@@ -185,7 +185,7 @@ export class ManagedContainer {
     const { container, membership } = this;
     const { config, isSecured, log } = this.#deps;
     const warnings =
-      container.address === ""
+      container.address === "" && !container.sharesBridgeAddress
         ? []
         : [
             ...spoofingWarnings(container),

@@ -50,6 +50,8 @@ interface Assignment {
   readonly work: SerialQueue;
   readonly unfollow: (() => void) | undefined;
   existedAtMs: number;
+  /** The number of listeners whose rules have been installed. */
+  redirectedCount: number;
 }
 
 /** Gives each called service a persistent address on the bridge, and accepts the connections to that address. */
@@ -97,6 +99,7 @@ export class ServiceAddresses {
 
   /** Opens missing listeners, and frees the addresses of services that were deleted long ago. Never rejects. */
   async review(): Promise<void> {
+    if (this.#isStopped) return;
     const nowMs = this.#options.clock.nowMs();
     this.#failure = undefined;
     await Promise.allSettled(
@@ -160,6 +163,7 @@ export class ServiceAddresses {
       work: new SerialQueue(),
       unfollow,
       existedAtMs: clock.nowMs(),
+      redirectedCount: 0,
     };
     this.#assigned.set(key, assignment);
     return assignment;
@@ -172,9 +176,11 @@ export class ServiceAddresses {
         const missing = [undefined, ...this.#distinctPorts(key)]
           .filter((port) => !listeners.has(port))
           .slice(0, MAX_LISTENERS - listeners.size);
-        if (missing.length === 0 || this.#isStopped) return;
+        if (this.#isStopped) return;
         for (const port of missing) await this.#listen(key, assignment, port);
+        if (assignment.redirectedCount === listeners.size) return;
         await this.#redirect();
+        assignment.redirectedCount = listeners.size;
       })
       .catch((error: unknown) => this.#fail(error));
   }

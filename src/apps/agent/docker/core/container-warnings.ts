@@ -1,3 +1,4 @@
+import { MESH_DOMAIN } from "../../../../routing/core/match.ts";
 import type { Port } from "../../../../shared/core/instance.ts";
 import { type Container, SIGNAL } from "./container.ts";
 
@@ -23,7 +24,7 @@ export function spoofingWarnings({
 
 /** Returns the settings with which a container that has joined would lose requests or bypass the mesh. */
 export function memberWarnings(
-  { dnsServers, stopSignal, publishedPorts }: Container,
+  { dnsServers, dnsSearch, dnsOptions, stopSignal, publishedPorts }: Container,
   ports: readonly Port[],
   { gateway, isSecured }: { readonly gateway: string; readonly isSecured: boolean },
 ): string[] {
@@ -31,6 +32,15 @@ export function memberWarnings(
   if (dnsServers[0] !== gateway)
     warnings.push(
       `it cannot resolve service names, because the agent is not its first DNS server; set dns: ${gateway}`,
+    );
+  const isSearched = dnsSearch.some(
+    (domain) => domain.toLowerCase().replace(/\.$/, "") === MESH_DOMAIN,
+  );
+  // With Docker's default of ndots:0, Docker answers a bare name before the search domain is tried.
+  const ndots = dnsOptions.findLast((option) => option.startsWith("ndots:")) ?? "ndots:0";
+  if (!isSearched || ndots === "ndots:0")
+    warnings.push(
+      `its calls to service names without .${MESH_DOMAIN} can miss the agent; set dns_search: ${MESH_DOMAIN} and dns_opt: ["ndots:1"]`,
     );
   const isHttp = ports.length > 0 && ports.every(({ protocol }) => protocol !== "tcp");
   if (isHttp && stopSignal !== SIGNAL.cont)

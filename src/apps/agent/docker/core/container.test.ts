@@ -5,6 +5,7 @@ import { memberWarnings, spoofingWarnings } from "./container-warnings.ts";
 
 test.each<[string, Partial<Container>, number[], number | "none" | "no stop"]>([
   ["SIGCONT is followed by the image's signal", { imageStopSignal: 3 }, [18], 3],
+  ["SIGTERM follows if the image's signal is SIGCONT too", { imageStopSignal: 18 }, [18], 15],
   ["the image's signal is sent only once", {}, [18, 15], "none"],
   ["an ordinary stop signal needs no further signal", { stopSignal: 2 }, [2], "none"],
   ["SIGKILL needs no further signal", {}, [9], "none"],
@@ -38,10 +39,14 @@ test.each<[Partial<Container>, RegExp]>([
   [{ addedCapabilities: ["ALL"] }, /^it has the capability NET_ADMIN/],
   [{ isPrivileged: true }, /privileged/],
   [{ dnsServers: [] }, /set dns: 10.87.0.1/],
+  [{ dnsSearch: [] }, /set dns_search: weir/],
+  [{ dnsSearch: ["Weir."], dnsOptions: ["ndots:2"] }, /^$/],
+  [{ dnsOptions: [] }, /ndots:1/],
+  [{ dnsOptions: ["ndots:1", "ndots:0"] }, /ndots:1/],
   [{ stopSignal: 15 }, /SIGCONT/],
   [{ publishedPorts: [80] }, /port 80 is published/],
 ])("the warnings about a container with %j match %s", (changes, expected) => {
-  const container = aContainer(changes);
+  const container = aContainer({ dnsSearch: ["weir"], dnsOptions: ["ndots:1"], ...changes });
   const ofMember = memberWarnings(container, [{ name: "main", port: 80, protocol: "http1" }], {
     gateway: "10.87.0.1",
     isSecured: true,

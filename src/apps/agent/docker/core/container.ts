@@ -10,11 +10,17 @@ export interface Container {
   /** Docker's view of the container. A running container without a health check is `healthy`. */
   readonly health: "starting" | "healthy" | "unhealthy" | "paused";
   readonly isOnBridge: boolean;
+  /** Whether the container runs in the network namespace of another container that is on the bridge. */
+  readonly sharesBridgeAddress: boolean;
+  /** Whether `docker compose run` has created the container, with a copy of its service's labels. */
+  readonly isOneOff: boolean;
+  /** When the container last got an address on the bridge, if the agent has seen that event. */
+  readonly connectedAtMs?: number | undefined;
   /** The address on the bridge; `""` while the container has none. */
   readonly address: string;
   /** The container's Weir labels, without their prefix. */
   readonly labels: Readonly<Record<string, string>>;
-  /** The Weir labels of the container's image; `undefined` if Docker no longer has the image. */
+  /** The Weir labels of the container's image; `undefined` if the image was deleted before the agent saw it. */
   readonly imageLabels: Readonly<Record<string, string>> | undefined;
   readonly exposedPorts: readonly number[];
   /** The container's TCP ports that Docker publishes on the host. */
@@ -24,11 +30,35 @@ export interface Container {
   readonly addedCapabilities: readonly string[];
   readonly droppedCapabilities: readonly string[];
   readonly dnsServers: readonly string[];
+  readonly dnsSearch: readonly string[];
+  readonly dnsOptions: readonly string[];
   readonly stopSignal: number;
   readonly imageStopSignal: number;
   /** The time between the stop signal and SIGKILL. */
   readonly graceMs: number;
 }
+
+export type ContainerImage = Pick<Container, "labels" | "stopSignal">;
+
+/** What Docker's list of containers tells without an inspection. */
+export interface ListedContainer extends Pick<Container, "state" | "health" | "address"> {
+  /** Whether the container has no Weir labels and cannot be on the bridge. */
+  readonly isUnrelated: boolean;
+}
+
+export function matchesListing(
+  known: Container | undefined,
+  listed: ListedContainer | undefined,
+): boolean {
+  if (known === undefined || known.state !== listed?.state) return false;
+  return (
+    known.state !== "running" ||
+    (known.health === listed.health && known.address === listed.address)
+  );
+}
+
+/** Replaces an unlimited grace period, which Docker writes as a negative number. */
+export const MAX_GRACE_SECONDS = 86_400;
 
 export interface SentSignal {
   readonly signal: number;
@@ -55,7 +85,8 @@ export function findStop(
   nowMs: number,
 ): ContainerStop | undefined {
   const { state, startedAtMs, stopSignal, imageStopSignal, graceMs } = container;
-  const actualSignal = stopSignal === SIGNAL.cont ? imageStopSignal : stopSignal;
+  const actualSignal =
+    [stopSignal, imageStopSignal].find((one) => one !== SIGNAL.cont) ?? SIGNAL.term;
   const lifetimeMs = graceMs + KILL_MARGIN_MS;
   const stops = signals.filter(
     ({ signal, atMs }) =>

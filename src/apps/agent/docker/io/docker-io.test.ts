@@ -48,6 +48,21 @@ test("the client creates the recorded network, and rejects a network with other 
   );
 });
 
+test("the client remembers an image for as long as a container uses it", async () => {
+  const [fake, engine] = await anEngine();
+  const images = new Map();
+  engine.useImageCache(images);
+  await engine.negotiate();
+  const web = fake.container("web", 2, {});
+  web.play("create");
+  await engine.inspect(web.id);
+  await engine.list();
+  expect(images.size).toBe(1);
+  web.play("remove");
+  await engine.list();
+  expect(images.size).toBe(0);
+});
+
 test.each([
   ["quit", 3],
   ["18", 18],

@@ -1,7 +1,14 @@
 /** The parts of the Engine API's responses that the agent reads. Source: api/swagger.yaml in moby/moby. */
 import { constants } from "node:os";
 import { z } from "zod";
-import { type Container, LABEL_PREFIX, SIGNAL } from "../core/container.ts";
+import {
+  type Container,
+  type ContainerImage,
+  LABEL_PREFIX,
+  type ListedContainer,
+  MAX_GRACE_SECONDS,
+  SIGNAL,
+} from "../core/container.ts";
 import { NETWORK_NAME } from "../core/subnet.ts";
 
 /** The engine sends `null` for empty lists and maps, or omits them. */
@@ -22,7 +29,23 @@ const tcpPorts = z
       .map((key) => Number.parseInt(key, 10)),
   );
 
-export const containerListSchema = z.array(z.object({ Id: z.string(), State: z.string() }));
+const networkSettings = z.object({
+  Networks: z
+    .record(z.string(), z.object({ IPAddress: z.string().nullish() }).nullable())
+    .nullish(),
+});
+
+export const containerListSchema = z.array(
+  z.object({
+    Id: z.string(),
+    ImageID: z.string(),
+    State: z.string(),
+    Status: z.string(),
+    Labels: textMap,
+    HostConfig: z.object({ NetworkMode: z.string().nullish() }).nullish(),
+    NetworkSettings: networkSettings.nullish(),
+  }),
+);
 
 export const containerSchema = z.object({
   Id: z.string(),
@@ -46,17 +69,23 @@ export const containerSchema = z.object({
     CapAdd: texts,
     CapDrop: texts,
     Dns: texts,
+    DnsSearch: texts,
+    DnsOptions: texts,
+    NetworkMode: z.string().nullish(),
   }),
-  NetworkSettings: z.object({
-    Networks: z
-      .record(z.string(), z.object({ IPAddress: z.string().nullish() }).nullable())
-      .nullish(),
-  }),
+  NetworkSettings: networkSettings,
 });
 
-export const imageSchema = z.object({
-  Config: z.object({ Labels: textMap, StopSignal: z.string().nullish() }).nullish(),
-});
+export const imageSchema = z
+  .object({
+    Config: z.object({ Labels: textMap, StopSignal: z.string().nullish() }).nullish(),
+  })
+  .transform(
+    ({ Config }): ContainerImage => ({
+      labels: weirLabels(Config?.Labels ?? {}),
+      stopSignal: signalNumber(Config?.StopSignal),
+    }),
+  );
 
 export const networkSchema = z.object({
   Options: textMap,
@@ -75,44 +104,77 @@ export const eventSchema = z.object({
 });
 
 export type EngineEvent = z.infer<typeof eventSchema>;
-export type EngineImage = z.infer<typeof imageSchema>;
 
 const DEFAULT_GRACE_SECONDS = 10;
 
-/** Replaces an unlimited grace period, which Docker writes as a negative number. */
-const MAX_GRACE_SECONDS = 86_400;
-
-export function toContainerState(status: string): Container["state"] {
+function toContainerState(status: string): Container["state"] {
   if (status === "running" || status === "paused") return "running";
   return status === "created" ? "created" : "exited";
 }
 
+/** Returns the container whose network namespace a network mode names. */
+export function networkOwner(mode: string | null | undefined): string | undefined {
+  return /^container:\/?(.+)$/.exec(mode ?? "")?.[1];
+}
+
+export function toListedContainer({
+  State,
+  Status,
+  Labels,
+  HostConfig,
+  NetworkSettings,
+}: z.infer<typeof containerListSchema>[number]): ListedContainer {
+  const endpoint = NetworkSettings?.Networks?.[NETWORK_NAME];
+  // Older engines list the health only in a text such as "Up 2 seconds (health: starting)".
+  const checked = /(\w+)\)$/.exec(Status)?.[1];
+  return {
+    state: toContainerState(State),
+    health: toHealth(State, checked),
+    address: endpoint?.IPAddress ?? "",
+    isUnrelated:
+      endpoint === undefined &&
+      networkOwner(HostConfig?.NetworkMode) === undefined &&
+      Object.keys(weirLabels(Labels)).length === 0,
+  };
+}
+
+function toHealth(status: string, checked: string | undefined): Container["health"] {
+  if (status === "paused") return "paused";
+  return checked === "starting" || checked === "unhealthy" ? checked : "healthy";
+}
+
+/** @param owner the container whose network namespace this container uses */
 export function toContainer(
   { Id, Name, State, Config, HostConfig, NetworkSettings }: z.infer<typeof containerSchema>,
-  image: EngineImage | undefined,
+  image: ContainerImage | undefined,
+  owner?: z.infer<typeof containerSchema>,
 ): Container {
   const endpoint = NetworkSettings.Networks?.[NETWORK_NAME];
   const state = toContainerState(State.Status);
   const graceSeconds = Config.StopTimeout ?? DEFAULT_GRACE_SECONDS;
-  const checked = (["starting", "unhealthy"] as const).find((one) => one === State.Health?.Status);
   return {
     id: Id,
     name: Name.replace(/^\//, ""),
     state,
     startedAtMs: Date.parse(State.StartedAt),
-    health: State.Status === "paused" ? "paused" : (checked ?? "healthy"),
+    health: toHealth(State.Status, State.Health?.Status),
     isOnBridge: endpoint !== undefined,
+    sharesBridgeAddress:
+      state === "running" && owner?.NetworkSettings.Networks?.[NETWORK_NAME] !== undefined,
+    isOneOff: Config.Labels["com.docker.compose.oneoff"] === "True",
     address: (state === "running" && endpoint?.IPAddress) || "",
     labels: weirLabels(Config.Labels),
-    imageLabels: image && weirLabels(image.Config?.Labels ?? {}),
+    imageLabels: image?.labels,
     exposedPorts: Config.ExposedPorts,
     publishedPorts: HostConfig.PublishAllPorts ? Config.ExposedPorts : HostConfig.PortBindings,
     isPrivileged: HostConfig.Privileged === true,
     addedCapabilities: HostConfig.CapAdd.map(capabilityName),
     droppedCapabilities: HostConfig.CapDrop.map(capabilityName),
     dnsServers: HostConfig.Dns,
+    dnsSearch: HostConfig.DnsSearch,
+    dnsOptions: HostConfig.DnsOptions,
     stopSignal: signalNumber(Config.StopSignal),
-    imageStopSignal: signalNumber(image?.Config?.StopSignal),
+    imageStopSignal: image?.stopSignal ?? SIGNAL.term,
     graceMs:
       1_000 * (graceSeconds < 0 ? MAX_GRACE_SECONDS : Math.min(graceSeconds, MAX_GRACE_SECONDS)),
   };

@@ -5,18 +5,18 @@ import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
 import { parseJsonOrUndefined } from "../../../../shared/core/parse-json.ts";
 import { type HttpResponse, sendHttpRequest } from "../../../../shared/http/http-request.ts";
 import { request } from "../../../../shared/http/node-http.ts";
-import type { Container } from "../core/container.ts";
+import type { Container, ContainerImage, ListedContainer } from "../core/container.ts";
 import { BRIDGE_NAME, type BridgeSubnet, NETWORK_NAME } from "../core/subnet.ts";
 import {
   containerListSchema,
   containerSchema,
   type EngineEvent,
-  type EngineImage,
   eventSchema,
   imageSchema,
+  networkOwner,
   networkSchema,
   toContainer,
-  toContainerState,
+  toListedContainer,
 } from "./engine-responses.ts";
 
 /** The minor versions of API 1 whose specification covers the agent's calls. Docker 20.10 introduced 1.41. */
@@ -27,9 +27,6 @@ const TIMEOUT_MS = 20_000;
 
 /** Enough for a list of about 10,000 containers. */
 const MAX_BODY_BYTES = 32 * 2 ** 20;
-
-/** Bounds the cache of images, to which every deploy adds an entry. */
-const MAX_IMAGES = 1_000;
 
 /** The filter omits the three `exec` events that each run of a health check causes. */
 const EVENT_FILTERS = JSON.stringify({
@@ -54,16 +51,28 @@ const BRIDGE_OPTIONS = {
   "com.docker.network.bridge.enable_icc": "false",
 };
 
+export interface ImageCache {
+  keys(): Iterable<string>;
+  get(id: string): ContainerImage | undefined;
+  set(id: string, image: ContainerImage): void;
+  delete(id: string): void;
+}
+
 /** A client of the Docker Engine API. Its methods reject with a MeshError that names the cause. */
 export class DockerEngine {
   readonly #socketPath: string;
   readonly #closed = new AbortController();
-  readonly #images = new Map<string, EngineImage>();
+  #images: ImageCache = new Map();
   #prefix = "";
 
   constructor(socketPath: string) {
     this.#socketPath = socketPath;
     setMaxListeners(0, this.#closed.signal);
+  }
+
+  /** Replaces the in-memory cache. Call it before the first inspection. */
+  useImageCache(images: ImageCache): void {
+    this.#images = images;
   }
 
   /** Selects the newest API version that both sides know. Call it at each reconnection, because Docker may have been upgraded. */
@@ -105,22 +114,26 @@ export class DockerEngine {
         );
   }
 
-  /** Returns the state of every container, by id. */
-  async list(): Promise<Map<string, Container["state"]>> {
+  /** Returns the state of every container by id, and forgets the images that no container uses. */
+  async list(): Promise<Map<string, ListedContainer>> {
+    const unused = new Set(this.#images.keys());
     const listed = await this.#read("/containers/json?all=true", containerListSchema, []);
-    return new Map(listed?.map(({ Id, State }) => [Id, toContainerState(State)]));
+    for (const { ImageID } of listed ?? []) unused.delete(ImageID);
+    for (const id of unused) this.#images.delete(id);
+    return new Map(listed?.map((one) => [one.Id, toListedContainer(one)]));
   }
 
   /** @returns `undefined` if the container no longer exists */
   async inspect(id: string): Promise<Container | undefined> {
     const found = await this.#read(`/containers/${id}/json`, containerSchema);
     if (found === undefined) return undefined;
-    const image =
-      this.#images.get(found.Image) ??
-      (await this.#read(`/images/${found.Image}/json`, imageSchema));
-    if (this.#images.size >= MAX_IMAGES) this.#images.clear();
-    if (image !== undefined) this.#images.set(found.Image, image);
-    return toContainer(found, image);
+    const image = this.#images.get(found.Image) ?? (await this.#readImage(found.Image));
+    const ownerId = networkOwner(found.HostConfig.NetworkMode);
+    const owner =
+      ownerId === undefined
+        ? undefined
+        : await this.#read(`/containers/${encodeURIComponent(ownerId)}/json`, containerSchema);
+    return toContainer(found, image, owner);
   }
 
   /** Sends a signal, unless the container is gone (404) or has exited (409). */
@@ -158,6 +171,12 @@ export class DockerEngine {
   /** Cancels the pending requests. */
   close(): void {
     this.#closed.abort();
+  }
+
+  async #readImage(id: string): Promise<ContainerImage | undefined> {
+    const image = await this.#read(`/images/${id}/json`, imageSchema);
+    if (image !== undefined) this.#images.set(id, image);
+    return image;
   }
 
   async #read<Body>(

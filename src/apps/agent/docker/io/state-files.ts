@@ -9,11 +9,18 @@ import {
 } from "../../../../shared/files/checksummed.ts";
 import {
   DOCKER_ADDRESSES_FILE,
+  DOCKER_IMAGES_FILE,
   DOCKER_REGISTRATIONS_FILE,
   type FileFormat,
 } from "../../../../shared/files/formats.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { CacheDirectory } from "../../runtime/io/state-directory.ts";
+import type { ContainerImage } from "../core/container.ts";
+
+const imagesSchema = z.record(
+  z.string(),
+  z.object({ labels: z.record(z.string(), z.string()), stopSignal: z.number() }),
+);
 
 const addressesSchema = z.object({ subnet: z.string(), addresses: z.record(z.string(), z.ipv4()) });
 
@@ -62,6 +69,20 @@ export function openRegistrationFile(
     "docker-registrations",
     DOCKER_REGISTRATIONS_FILE,
     registrationsSchema,
+    log,
+  );
+  return { saved, save };
+}
+
+export type ImageFile = StateFile<Readonly<Record<string, ContainerImage>>>;
+
+/** @throws MeshError if the file is unreadable or comes from a later release */
+export function openImageFile(cache: CacheDirectory, log: Log): ImageFile {
+  const { saved = {}, save } = openJsonFile(
+    cache,
+    "docker-images",
+    DOCKER_IMAGES_FILE,
+    imagesSchema,
     log,
   );
   return { saved, save };

@@ -1,0 +1,106 @@
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { quietLog } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { FakeEngine, type RecordedStep } from "../../../../test/support/docker/fake-engine.ts";
+import { scratchFolder } from "../../../../test/support/harness/scratch-folder.ts";
+import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
+import { type Container, type ContainerStop, findStop } from "./core/container.ts";
+import { EngineFollower } from "./engine-follower.ts";
+import { DockerEngine } from "./io/engine.ts";
+
+/** Returns a follower that has not started, and an engine with the healthy container `web`. */
+async function aFollower(wallMs: () => number = Date.now) {
+  const fake = new FakeEngine(join(scratchFolder(), "docker.sock"), "10.87");
+  await fake.start();
+  const clock = Object.assign(new FakeClock(), { wallMs });
+  const seen = new Map<string, (Container & { stop: ContainerStop | undefined }) | undefined>();
+  const follower = new EngineFollower({
+    engine: new DockerEngine(fake.socketPath),
+    clock,
+    log: quietLog,
+    onChange: (id, container, signals) =>
+      seen.set(id, container && { ...container, stop: findStop(container, signals, wallMs()) }),
+  });
+  onTestFinished(() => {
+    follower.stop();
+    return fake.stop();
+  });
+  const web = fake.container("web", 2, { service: "web" }, 600);
+  web.playSilently("create", "start", "healthy");
+  const sees = (expected: object): Promise<void> =>
+    waitUntil(() => expect(seen.get(web.id)).toMatchObject(expected));
+  return { fake, clock, follower, web, sees };
+}
+
+test.each<[RecordedStep, number, Partial<Container>]>([
+  ["unhealthy", 2, { health: "unhealthy" }],
+  ["pause", 2, { health: "paused" }],
+  ["start", 2, { health: "starting" }],
+  ["healthy", 3, { address: "10.87.0.3" }],
+])(
+  "a comparison repairs the lost events of the step %s at address %i",
+  async (step, host, expected) => {
+    const { fake, clock, follower, sees } = await aFollower();
+    await follower.start();
+    fake.container("web", host, { service: "web" }).playSilently(step);
+    clock.advance(30_000);
+    await sees(expected);
+  },
+);
+
+test("comparisons do not inspect an unchanged container again", async () => {
+  const { fake, clock, follower, web } = await aFollower();
+  await follower.start();
+  await waitUntil(() => {
+    clock.advance(30_000);
+    expect(fake.paths.filter((path) => path.endsWith("/containers/json")).length).toBeGreaterThan(
+      2,
+    );
+  });
+  expect(fake.paths.filter((path) => path.includes(web.id))).toHaveLength(1);
+});
+
+test("a container loses its address when another container has it, even if the exit event was lost", async () => {
+  const { fake, follower, web, sees } = await aFollower();
+  await follower.start();
+  web.playSilently("exit");
+  fake.container("successor", 2, {}).play("create", "start");
+  await sees({ address: "" });
+});
+
+test("no stop signal is owed after an exit, because it would reach the restarted process", async () => {
+  const { fake, follower, web, sees } = await aFollower();
+  await follower.start();
+  web.play("announceStop");
+  await sees({ stop: { owedSignal: 15 } });
+  fake.faults.set(web.id, "hang");
+  fake.lostActions = ["kill", "die"];
+  web.play("exit");
+  await sees({ address: "", stop: undefined });
+});
+
+test("a stop that began minutes before the agent started is completed within a long grace period", async () => {
+  const { follower, web, sees } = await aFollower(() => Date.now() + 300_000);
+  web.play("announceStop");
+  await follower.start();
+  await sees({ stop: { owedSignal: 15 } });
+});
+
+test("a container that Docker cannot inspect is a problem only while it may be on the bridge", async () => {
+  const { fake, follower, web } = await aFollower();
+  const [exited, unrelated] = [
+    fake.container("exited", 3, { service: "web" }),
+    fake.container("unrelated", 4, {}),
+  ];
+  exited.playSilently("exit");
+  unrelated.changes = { NetworkSettings: { Networks: {} } };
+  unrelated.playSilently("start");
+  fake.faults.set(exited.id, 500).set(unrelated.id, 500);
+  await follower.start();
+  expect(follower.problem).toBeUndefined();
+  expect(fake.paths.join()).not.toContain(unrelated.id);
+  fake.faults.set(web.id, 500);
+  web.play("unhealthy");
+  await waitUntil(() => expect(follower.problem).toContain("answered 500"));
+});
