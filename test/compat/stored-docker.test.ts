@@ -2,12 +2,18 @@ import { cpSync } from "node:fs";
 import { expect, test } from "vitest";
 import {
   openAddressFile,
+  openImageFile,
   openRegistrationFile,
 } from "../../src/apps/agent/docker/io/state-files.ts";
 import type { CacheDirectory } from "../../src/apps/agent/runtime/io/state-directory.ts";
 import { quietLog } from "../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../support/harness/scratch-folder.ts";
-import { DOCKER_ADDRESSES, DOCKER_REGISTRATIONS, DOCKER_SUBNET } from "./fixtures/contents.ts";
+import {
+  DOCKER_ADDRESSES,
+  DOCKER_IMAGES,
+  DOCKER_REGISTRATIONS,
+  DOCKER_SUBNET,
+} from "./fixtures/contents.ts";
 import { fixturePath } from "./state-folder.ts";
 
 function copyOf(commit: string): CacheDirectory {
@@ -24,4 +30,8 @@ test("a Docker agent's service addresses written by commit 2359d23c load complet
 
 test("a Docker agent's registrations written by commit cadd6688 load completely", () => {
   expect(openRegistrationFile(copyOf("cadd6688"), quietLog).saved).toEqual(DOCKER_REGISTRATIONS);
+});
+
+test("a Docker agent's images written by commit 58b2fc9a load completely", () => {
+  expect(openImageFile(copyOf("58b2fc9a"), quietLog).saved).toEqual(DOCKER_IMAGES);
 });
