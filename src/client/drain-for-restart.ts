@@ -1,4 +1,5 @@
 import type { DrainReport } from "../api/control-plane-api.ts";
+import { restartAnnouncement } from "../shared/core/restart-hold.ts";
 import { pause } from "../shared/timing/pause.ts";
 import {
   type DrainContext,
@@ -22,7 +23,7 @@ const CONFIRMATION = { maxMs: 1_000, checkMs: 10 };
 const PROPAGATION_MS = 500;
 
 export interface RestartContext extends DrainContext {
-  announceRestart(key: string, holdMs: number): void;
+  announceRestart(key: string, announcement: string): void;
 }
 
 /**
@@ -48,7 +49,7 @@ export async function drainForRestart(
   const leftMs = (): number => startMs + budgetMs - clock.nowMs();
   const heldMs = Math.min(MAX_HELD_DRAIN_MS, budgetMs / 3);
   const announce = async (): Promise<void> => {
-    plane.announceRestart(local.key, holdMs);
+    plane.announceRestart(local.key, restartAnnouncement(holdMs, false));
     const endMs = clock.nowMs() + Math.min(CONFIRMATION.maxMs, heldMs / 2);
     while (view()?.status === "sent" && clock.nowMs() < endMs)
       await pause(clock, CONFIRMATION.checkMs);
@@ -60,10 +61,10 @@ export async function drainForRestart(
   if (report === undefined || !isDrainOver(report)) {
     // A stream or a slow request may need the whole budget, and held requests would time out meanwhile. The instance
     // therefore serves as a last resort again until shortly before it stops.
-    plane.announceRestart(local.key, 0);
+    plane.announceRestart(local.key, restartAnnouncement(holdMs, true));
     report = (await drainInstance(plane, local, deps, leftMs() - heldMs)) ?? report;
+    await announce();
     if (report !== undefined && report.outcome !== "safe") {
-      await announce();
       await pause(clock, Math.min(PROPAGATION_MS, heldMs / 2));
       report = (await drainInstance(plane, local, deps, leftMs())) ?? report;
     }

@@ -42,8 +42,8 @@ export interface LocalRegistration {
   /** `ErrorInfo.reason` of the last refusal; `""` after a successful registration. */
   reason: string;
   warnings: readonly RegistrationWarning[];
-  /** How long callers should wait for a replacement. It is above 0 only while a restart is announced. */
-  holdMs: number;
+  /** The value of `RESTART_HOLD_LABEL`, once a restart is announced. */
+  restartAnnouncement?: string;
 }
 
 export interface RegistrationView {
@@ -76,7 +76,6 @@ export function newLocalRegistration(
     detail: "",
     reason: "",
     warnings: [],
-    holdMs: 0,
   };
 }
 
@@ -120,11 +119,8 @@ export function leaseOfRegistration({ local, registrationId }: LocalRegistration
   return { namespace, service, instanceId: id, registrationId };
 }
 
-export function metadataToRegister({ local, holdMs }: LocalRegistration): Metadata {
-  const { metadata } = local.instance;
-  return holdMs === 0
-    ? metadata
-    : withAgentLabels(metadata, { [RESTART_HOLD_LABEL]: String(holdMs) });
+export function metadataToRegister({ local, restartAnnouncement }: LocalRegistration): Metadata {
+  return withAgentLabels(local.instance.metadata, { [RESTART_HOLD_LABEL]: restartAnnouncement });
 }
 
 export function toRegistrationRequest(

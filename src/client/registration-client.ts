@@ -142,12 +142,12 @@ export class RegistrationClient {
     this.#registerAway();
   }
 
-  /** Tells callers how long to wait for the instance's replacement once it drains. 0 withdraws the announcement. */
-  announceRestart(key: string, holdMs: number): void {
+  /** Tells callers how long to wait for the instance's replacement once it drains. */
+  announceRestart(key: string, announcement: string): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
-    entry.holdMs = holdMs;
-    if (holdMs > 0 && !metadataToRegister(entry).has(RESTART_HOLD_LABEL))
+    entry.restartAnnouncement = announcement;
+    if (!metadataToRegister(entry).has(RESTART_HOLD_LABEL))
       this.#options.log.warn(
         { instance: key },
         "callers cannot hold requests during this restart, because the instance's metadata has no room for another label",

@@ -30,12 +30,28 @@ export const ACCESS_RULES: readonly DiagnosisRule[] = [
     title: "Some instances of a service do not enforce its access rules",
     why: "Instances without mutual TLS accept every caller, because only an agent or library that has joined the cluster enforces access rules.",
     find: ({ callers }) =>
-      callers?.flatMap(({ namespace, service, hasRules, mode, isIsolated, unguardedCount }) =>
-        violationIf((hasRules || isIsolated || mode === "strict") && unguardedCount > 0, () => ({
-          subject: `${namespace}/${service}`,
-          what: `The service has ${formatCountOf(unguardedCount, "instance")} without mutual TLS.`,
-          fix: `weir token create --service ${namespace}/${service}    # then register the instances with weir agent --join TOKEN`,
-        })),
+      callers?.flatMap(
+        ({ namespace, service, hasRules, mode, isIsolated, unguardedCount, unguardedInstances }) =>
+          violationIf((hasRules || isIsolated || mode === "strict") && unguardedCount > 0, () => ({
+            subject: `${namespace}/${service}`,
+            what: `The service has ${formatCountOf(unguardedCount, "instance")} without mutual TLS${unguardedInstances.length > 0 ? `: ${abbreviateList(unguardedInstances)}` : ""}.`,
+            fix: `weir token create --service ${namespace}/${service}    # then register the instances with weir agent --join TOKEN`,
+          })),
+      ),
+  },
+  {
+    id: "access-not-confirmed",
+    severity: "warning",
+    title: "Some instances with mutual TLS may not enforce access rules",
+    why: "An application that terminates mutual TLS itself enforces neither Access nor NamespaceAccess. Older agents and libraries enforce both, but cannot be distinguished from such an application.",
+    find: ({ callers }) =>
+      callers?.flatMap(
+        ({ namespace, service, hasRules, isIsolated, unconfirmedCount, unconfirmedInstances }) =>
+          violationIf((hasRules || isIsolated) && unconfirmedCount > 0, () => ({
+            subject: `${namespace}/${service}`,
+            what: `The service has ${formatCountOf(unconfirmedCount, "instance")} that may accept every caller: ${abbreviateList(unconfirmedInstances)}.`,
+            fix: "weir agent --join TOKEN --inbound auto ...    # let an agent terminate mutual TLS, or upgrade the agent or library that already does",
+          })),
       ),
   },
   {

@@ -11,6 +11,7 @@ import type { ServiceAgent } from "./core/drain-state/drain-barrier.ts";
 import { ServiceView } from "./core/service-view.ts";
 import { withRegisteredWeight, withWeight } from "./core/weighted-endpoint.ts";
 import type { DiscoveryForFollowers, Follower } from "./follower.ts";
+import { RestartPublisher } from "./restart-publisher.ts";
 
 type Weigh = (key: ServiceKey, registered: Endpoint) => number;
 
@@ -45,6 +46,7 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
   readonly #followers: Follower[] = [];
   readonly #progressListeners: ((service: ServiceKey) => void)[] = [];
   readonly #coalescer: ChangeBatcher;
+  readonly #restarts: RestartPublisher;
   #isUrgent = false;
   #inherit: Inherit = (_key, own) => own;
   readonly #attachedTo = (key: ServiceKey): AttachedResources | undefined =>
@@ -57,6 +59,15 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
   constructor(clock: Clock, epoch: number) {
     this.epoch = epoch;
     this.#coalescer = new ChangeBatcher(clock, () => this.#flush());
+    this.#restarts = new RestartPublisher(clock, ({ key }) => {
+      this.#stage(key);
+      this.commit();
+    });
+  }
+
+  /** Cancels the timers that would delay the exit of the process. */
+  stop(): void {
+    this.#restarts.stop();
   }
 
   follow(follower: Follower): void {
@@ -260,6 +271,7 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
       const { view } = service;
       const before = view.version;
       service.commit(version, this.#weigh, this.#attachedTo);
+      this.#restarts.update(view, version);
       for (const follower of this.#followers) {
         if (follower.changed(view, before)) isFollowed = true;
       }

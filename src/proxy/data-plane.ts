@@ -310,8 +310,8 @@ export class DataPlane {
     this.#registrations?.relabel(key, labels);
   }
 
-  announceRestart(key: string, holdMs: number): void {
-    this.#registrations?.announceRestart(key, holdMs);
+  announceRestart(key: string, announcement: string): void {
+    this.#registrations?.announceRestart(key, announcement);
   }
 
   /** Applies new routes, subscriptions and service settings to subsequent requests. */

@@ -2,6 +2,8 @@ import { isIP } from "node:net";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { AUTO_ADDRESS, chooseOwnAddress, LOOPBACK } from "../client/own-address.ts";
 import {
+  ACCESS_ENFORCED,
+  ACCESS_LABEL,
   APP_PORTS_LABEL,
   SOURCE_ADDRESS_LABEL,
   SOURCE_LOOPBACK,
@@ -28,6 +30,8 @@ export interface InboundInstance extends LocalInstance {
   readonly isDirect?: boolean;
   /** Whether traffic capture blocks other machines from the application's own ports. */
   readonly isPortClosed?: boolean;
+  /** Whether the inbound listener has an identity, which it needs to enforce access rules. */
+  readonly enforcesAccess?: boolean;
 }
 
 export interface InboundAddressContext {
@@ -55,15 +59,17 @@ export async function withInboundAddress(
     placed = await withDefaultInbound(local, context);
   checkSourceAddress(placed, context.network);
   if (placed.inbound === undefined) return placed;
+  if (context.isJoined) placed = { ...placed, enforcesAccess: true };
   const marked = context.isJoined ? withMeshTlsMark(instance.metadata) : instance.metadata;
   const metadata = withAgentLabels(marked, inboundLabels(placed));
   return { ...placed, instance: { ...placed.instance, metadata } };
 }
 
-/** Returns labels with the application's own ports, and with the source address that the application sees. */
+/** Returns labels with the application's own ports, the source address that it sees, and the enforcement of access rules. */
 export function inboundLabels({
   inbound,
   instance: { ports },
+  enforcesAccess,
   sourceAddress,
   programHost = LOOPBACK,
 }: InboundInstance): Record<string, string | undefined> {
@@ -72,6 +78,7 @@ export function inboundLabels({
   return {
     [APP_PORTS_LABEL]: ports.length > 1 ? ports.map(({ port }) => port).join() : undefined,
     [SOURCE_ADDRESS_LABEL]: ports.some(({ protocol }) => protocol === "tcp") ? source : undefined,
+    [ACCESS_LABEL]: enforcesAccess ? ACCESS_ENFORCED : undefined,
   };
 }
 

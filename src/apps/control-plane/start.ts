@@ -111,6 +111,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
     cancelSettle();
     for (const end of ends) end();
     reaper.stop();
+    parts.discovery.stop();
     const termEnded = endLeaderWork();
     cluster?.leave();
     rebalancer.planFarewell();

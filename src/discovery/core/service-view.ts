@@ -4,6 +4,7 @@ import { IdMap } from "../../shared/core/id-map.ts";
 import type { ServiceDefaults } from "../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
 import type { DeliveredResource, ResourcesRevision } from "../../shared/core/resource.ts";
+import { restartHoldMsOf } from "../../shared/core/restart-hold.ts";
 import { DigestHistory } from "./digest-history.ts";
 import type { EndpointsUpdate, ServiceUpdate } from "./update.ts";
 
@@ -64,6 +65,7 @@ export class ServiceView {
   readonly #hashSum = new BigUint64Array(1);
   /** The digests of earlier versions; absent until the second change. */
   #history: DigestHistory | undefined;
+  #restarting: readonly Endpoint[] | undefined;
 
   constructor(key: ServiceKey, namespace: string, service: string, version: number) {
     this.key = key;
@@ -160,6 +162,28 @@ export class ServiceView {
     }
     this.#removals.set(removal.id, { item: removal, version });
     this.#remember(removal.id, version);
+  }
+
+  lists({ id, registrationId }: Endpoint): boolean {
+    return this.#endpoints.get(id)?.registrationId === registrationId;
+  }
+
+  announcesRestart(): boolean {
+    for (const id of this.#drains.keys()) {
+      const endpoint = this.#endpoints.get(id);
+      if (endpoint !== undefined && restartHoldMsOf(endpoint) > 0) return true;
+    }
+    return false;
+  }
+
+  /** Sets `EndpointsUpdate.restarting`. A changed list is a new version, even if no endpoint has changed. */
+  setRestarting(endpoints: readonly Endpoint[], version: number): void {
+    const former = this.#restarting ?? [];
+    if (former.length === endpoints.length && former.every((one, i) => one === endpoints[i]))
+      return;
+    this.#leaveFor(version);
+    this.version = version;
+    this.#restarting = endpoints.length === 0 ? undefined : endpoints;
   }
 
   setDefaults(defaults: ServiceDefaults | undefined, version: number): void {
@@ -264,6 +288,7 @@ export class ServiceView {
       upserts: [],
       removals: [],
       digest: this.digest,
+      ...(this.#restarting && { restarting: this.#restarting }),
     };
   }
 

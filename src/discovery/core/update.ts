@@ -52,6 +52,8 @@ export interface EndpointsUpdate {
   readonly digest: EndpointSetDigest;
   /** The replication positions that this update is known to include. Omitted by servers that do not report them. */
   readonly positions?: readonly OriginPosition[];
+  /** The removed endpoints whose replacements are expected. Never a delta; omitted if there are none. */
+  readonly restarting?: readonly Endpoint[];
   /** Set by the receiving client if it has seen newer resources than this update includes. */
   readonly lacksResources?: boolean;
 }

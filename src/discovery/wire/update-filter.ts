@@ -31,6 +31,7 @@ export class UpdateFilter {
   #digest: EndpointSetDigest = EMPTY_DIGEST;
   #version = 0n;
   #isSettled = false;
+  #hadRestarts = false;
 
   constructor(wanted: Metadata) {
     this.#wanted = wanted;
@@ -50,12 +51,17 @@ export class UpdateFilter {
     }
     const upserts = update.upserts.filter((endpoint) => this.#admit(endpoint, removals));
     const isDelta = update.kind === UpdateKind.UPDATE_KIND_DELTA;
-    const isEmpty = upserts.length + removals.length === 0;
+    const restarting = update.restarting.filter(({ metadata }) =>
+      hasMetadata(metadata, this.#wanted),
+    );
+    const isEmpty =
+      upserts.length + removals.length + restarting.length === 0 && !this.#hadRestarts;
+    this.#hadRestarts = restarting.length > 0;
     if (isDelta && isEmpty && update.settled === this.#isSettled) return undefined;
     const fromVersion = isDelta ? this.#version : 0n;
     this.#version = update.version;
     this.#isSettled = update.settled;
-    return { ...update, fromVersion, upserts, removals, digest: this.#digest };
+    return { ...update, fromVersion, upserts, removals, restarting, digest: this.#digest };
   }
 
   /** Returns whether the endpoint matches the filter. If a sent endpoint no longer matches, adds a removal. */

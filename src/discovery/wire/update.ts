@@ -41,6 +41,7 @@ const UPSERTS = 98;
 const REMOVALS = 106;
 const DIGEST = 114;
 const POSITIONS = 122;
+const RESTARTING = 130;
 
 /**
  * Encodes an update as a complete `weir.v1.WatchResponse`, once for all watchers. Matches the generated encoder's
@@ -68,6 +69,8 @@ function writeEndpoints(writer: BinaryWriter, update: EndpointsUpdate): void {
   for (const position of update.positions ?? []) {
     encodePosition(position, writer.uint32(POSITIONS).fork()).join();
   }
+  for (const endpoint of update.restarting ?? [])
+    writer.uint32(RESTARTING).bytes(encodeEndpoint(endpoint));
 }
 
 function serviceUpdateToWire(update: ServiceUpdate): ResourceUpdate {
@@ -87,6 +90,7 @@ function serviceUpdateToWire(update: ServiceUpdate): ResourceUpdate {
     removals: [],
     digest: undefined,
     positions: [],
+    restarting: [],
   };
 }
 
@@ -147,6 +151,7 @@ function endpointsHeadToWire(update: EndpointsUpdate): ResourceUpdate {
     removals: [],
     digest: undefined,
     positions: [],
+    restarting: [],
   };
 }
 
@@ -193,6 +198,7 @@ export function updateFromWire(message: ResourceUpdate): WatchUpdate {
     removals: message.removals.map(removalFromWire),
     digest: digestFromWire(message.digest),
     ...(message.positions.length > 0 && { positions: positionsFromWire(message.positions) }),
+    ...(message.restarting.length > 0 && { restarting: message.restarting.map(endpointFromWire) }),
   };
 }
 

@@ -6,6 +6,7 @@ import { portNameFor } from "../../routing/core/port-choice.ts";
 import { pinnedPoolKey } from "../../routing/core/same-place.ts";
 import type { RequestHandling } from "../../routing/core/service-rules.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { formatAddress } from "../../shared/core/instance.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
@@ -351,7 +352,7 @@ export class ProxiedRequest implements AttemptListener {
       this.#attemptEndsAtMs = Math.min(this.#deadlineAtMs, nowMs + handling.attemptTimeoutMs);
   }
 
-  /** Delays the current attempt while the service's last instance is being replaced. */
+  /** Delays the current attempt while the last instance that could serve it is being replaced. */
   #hold(service: UpstreamService, heldAtMs: number): void {
     const { clock } = this.#context;
     const pauseMs = Math.floor(HOLD_PAUSE.minMs + HOLD_PAUSE.perRequestMs * service.heldCount);
@@ -409,10 +410,14 @@ export class ProxiedRequest implements AttemptListener {
   #send(service: UpstreamService, nowMs: number): void {
     const decision = this.#routing?.decision;
     this.#choice = decision && service.choiceOf(decision.backend.subset);
-    const load = this.#choose(service, nowMs);
-    const target = load && this.#targetOf(service, load);
+    let load = this.#choose(service, nowMs);
+    let target = load && this.#targetOf(service, load);
+    if (load !== undefined && target === undefined) {
+      load = this.#chooseWithPort(service, nowMs) ?? load;
+      target = this.#targetOf(service, load);
+    }
     if (load === undefined || target === undefined) {
-      if (service.isHolding) return void this.#hold(service, nowMs);
+      if (this.#awaitsReplacement(service)) return void this.#hold(service, nowMs);
       const why =
         whyNoDestination(service, this.#route?.destination, load) ??
         explainUnroutable(service, decision);
@@ -467,7 +472,7 @@ export class ProxiedRequest implements AttemptListener {
     return isAbandoned ? verdictOnAbandoned(load, beganAtMs, nowMs) : undefined;
   }
 
-  #targetOf(service: UpstreamService, { endpoint }: EndpointLoad) {
+  #targetOf(service: UpstreamService, { endpoint }: Pick<EndpointLoad, "endpoint">) {
     const { traffic } = this.#exchange;
     const destination = this.#route?.destination;
     const port =
@@ -499,6 +504,27 @@ export class ProxiedRequest implements AttemptListener {
       sessions?.begin(this.#exchange, service, session, load);
     }
     return load;
+  }
+
+  #chooseWithPort(service: UpstreamService, nowMs: number): EndpointLoad | undefined {
+    const { random, keys } = this.#context;
+    const key = service.isHashing ? keys.hashOf(this.#exchange, service.settings.hashOn) : 0;
+    const choice = this.#choice ?? service.choiceOf(undefined);
+    return choice.pickWithPort(nowMs, random, key, this.#tried ?? NOTHING_TRIED, ({ endpoint }) =>
+      this.#fits(service, endpoint),
+    );
+  }
+
+  #awaitsReplacement(service: UpstreamService): boolean {
+    const isPinned = this.#route?.destination?.instance !== undefined;
+    const subset = isPinned ? undefined : this.#routing?.decision.backend.subset;
+    return service.awaitsReplacement(subset, (endpoint) => this.#fits(service, endpoint));
+  }
+
+  /** Whether the endpoint has the instance id and the port that the request selects. */
+  #fits(service: UpstreamService, endpoint: Endpoint): boolean {
+    const { instance = endpoint.id } = this.#route?.destination ?? {};
+    return instance === endpoint.id && this.#targetOf(service, { endpoint }) !== undefined;
   }
 
   #retries(end: AttemptEndReason, service: UpstreamService, nowMs: number): boolean {

@@ -414,3 +414,25 @@ test("a backup is preferred to holding", () => {
   path.handle(exchange);
   expect(exchange.targets).toEqual([expect.stringContaining("backup")]);
 });
+
+test("a request waits for the last instance with its port, but not for an instance without it", () => {
+  const { path, service, stopping, clock } = restarting();
+  const other = {
+    ...endpointAtPort("other", 81),
+    ports: [{ name: "metrics", port: 81, protocol: "http1" }],
+  } as const;
+  service.update([other]);
+  const ask = (port = "") => {
+    service.setSettings({ ...service.settings, port });
+    const exchange = new ScriptedExchange([]);
+    path.handle(exchange);
+    return exchange;
+  };
+  expect(ask("missing").rejected?.status).toBe(503);
+  const held = [1, 2].map(() => ask(stopping.ports[0]?.name));
+  service.update([other, endpointAtPort("new", 82)]);
+  clock.advance(50);
+  expect(held.flatMap(({ targets }) => targets)).toEqual(
+    Array(2).fill(expect.stringContaining("new")),
+  );
+});

@@ -127,8 +127,11 @@ export class RequestRouter<Request extends RouteRequest> implements RoutingConte
     return upstream.choiceOf(subset).canServe(this.#tried);
   }
 
-  isHolding({ service, status }: Backend): boolean {
-    return status === undefined && this.serviceOf(service, this.#called)?.isHolding === true;
+  isHolding({ service, subset, status }: Backend): boolean {
+    return (
+      status === undefined &&
+      this.serviceOf(service, this.#called)?.awaitsReplacement(subset) === true
+    );
   }
 
   /** Counts an attempt for each rule that took part in its decision. */

@@ -24,6 +24,7 @@ import type {
   EndedCall,
 } from "./channel-balancing.ts";
 import { BalancedEndpoint } from "./channel-endpoint.ts";
+import type { EndpointBalancer } from "./endpoint-choice.ts";
 import { RoutedCall, type RoutedCallContext } from "./routed-call.ts";
 import { RoutedServiceWatcher } from "./routed-entries.ts";
 import type { ServiceEntry, ServiceTable } from "./service-table.ts";
@@ -96,7 +97,11 @@ class BalancedService implements ChannelService, RoutedCallContext {
   }
 
   get isHolding(): boolean {
-    return this.#entry.upstream.isHolding;
+    const { upstream } = this.#entry;
+    return upstream.awaitsReplacement(
+      undefined,
+      (one) => upstream.targetOf(one, "grpc") !== undefined,
+    );
   }
 
   endpoints(): Iterable<ChannelEndpoint> {
@@ -114,13 +119,24 @@ class BalancedService implements ChannelService, RoutedCallContext {
   ): ChannelEndpoint | undefined {
     const tried = unreachable.length === 0 ? NOTHING_TRIED : this.#loadsOf(unreachable);
     const { upstream } = this.#entry;
-    const load = upstream.pick(
-      this.clock.nowMs(),
-      this.random,
-      this.hashOf(upstream, request),
-      tried,
+    const nowMs = this.clock.nowMs();
+    const key = this.hashOf(upstream, request);
+    const load = upstream.pick(nowMs, this.random, key, tried);
+    return (
+      load &&
+      (this.#byLoad.get(load) ?? this.pickWithPort(upstream.choiceOf(undefined), key, tried))
     );
-    return load === undefined ? undefined : this.#byLoad.get(load);
+  }
+
+  pickWithPort(
+    choice: EndpointBalancer,
+    key: number,
+    tried: readonly EndpointLoad[],
+  ): BalancedEndpoint | undefined {
+    const load = choice.pickWithPort(this.clock.nowMs(), this.random, key, tried, (one) =>
+      this.#byLoad.has(one),
+    );
+    return load && this.#byLoad.get(load);
   }
 
   route(request: RouteRequest, path: string): CallRoute | undefined {

@@ -1,5 +1,6 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import { type CallDestination, choosePort, portNameFor } from "../../routing/core/port-choice.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { Port } from "../../shared/core/instance.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
@@ -16,14 +17,17 @@ export function usableInstance(service: UpstreamService, id: string): EndpointLo
     : load;
 }
 
-/** Whether an instance with the selected port can accept a new connection. */
+/** Whether an instance with the selected port can accept a new connection, or is being replaced. */
 export function hasUsableDestination(
   service: UpstreamService,
   { instance, targetPort }: CallDestination,
 ): boolean {
   const loads = instance === undefined ? service.candidates : [usableInstance(service, instance)];
-  return loads.some((load) =>
-    load?.endpoint.ports.some(({ name }) => name === (targetPort ?? name)),
+  const hasPort = ({ ports }: Endpoint): boolean =>
+    ports.some(({ name }) => name === (targetPort ?? name));
+  return (
+    loads.some((load) => load && hasPort(load.endpoint)) ||
+    service.awaitsReplacement(undefined, (one) => one.id === (instance ?? one.id) && hasPort(one))
   );
 }
 
@@ -36,16 +40,20 @@ export function portForNewConnection(
   destination: CallDestination = {},
 ): Port | undefined {
   const [any] = service.loads;
-  const { endpoint = service.restarts.awaited } =
-    service.loadOf(destination.instance ?? "") ?? service.candidates[0] ?? any ?? {};
-  return (
-    endpoint &&
+  const portOf = (endpoint: Endpoint): Port | undefined =>
     choosePort(
       endpoint.ports,
       "http",
       portNameFor(endpoint, "http", destination, service.settings.port),
-    )
-  );
+    );
+  const load = service.loadOf(destination.instance ?? "") ?? service.candidates[0] ?? any;
+  const port = load && portOf(load.endpoint);
+  if (port !== undefined) return port;
+  const others = [
+    ...service.candidates.map(({ endpoint }) => endpoint),
+    ...service.restarts.awaited,
+  ];
+  return others.map(portOf).find((one) => one !== undefined);
 }
 
 /** Why the selected instance or port cannot be used; `undefined` if the selection is not the cause. */

@@ -48,6 +48,21 @@ export class EndpointBalancer {
     return this.usable.some((load) => !tried.includes(load));
   }
 
+  /** Picks again after the policy chose an endpoint without the request's port. @returns `undefined` if no candidate has it */
+  pickWithPort(
+    nowMs: number,
+    random: Random,
+    key: number,
+    tried: readonly EndpointLoad[],
+    hasPort: (load: EndpointLoad) => boolean,
+  ): EndpointLoad | undefined {
+    const fitting = this.candidates.filter(hasPort);
+    if (fitting.length < 2) return fitting[0];
+    const portless = this.candidates.filter((load) => !hasPort(load));
+    const load = this.pick(nowMs, random, key, [...tried, ...portless]);
+    return load && hasPort(load) ? load : fitting[0];
+  }
+
   /** See `UpstreamService.pick`. */
   pick(
     nowMs: number,

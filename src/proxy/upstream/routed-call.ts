@@ -9,6 +9,7 @@ import type { RequestRouting } from "../request/request-routing.ts";
 import type { InProcessRequest } from "../request/router.ts";
 import type { CallRequest, CallRoute, ChannelEndpoint } from "./channel-balancing.ts";
 import type { BalancedEndpoint } from "./channel-endpoint.ts";
+import type { EndpointBalancer } from "./endpoint-choice.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 import { explainUnroutable } from "./why-empty.ts";
 
@@ -17,6 +18,11 @@ export interface RoutedCallContext {
   readonly random: Random;
   hashOf(service: UpstreamService, request: CallRequest): number;
   endpointOf(load: EndpointLoad): BalancedEndpoint | undefined;
+  pickWithPort(
+    choice: EndpointBalancer,
+    key: number,
+    tried: readonly EndpointLoad[],
+  ): BalancedEndpoint | undefined;
 }
 
 export class RoutedCall implements CallRoute {
@@ -52,7 +58,12 @@ export class RoutedCall implements CallRoute {
   }
 
   get isHolding(): boolean {
-    return this.#routing.service?.isHolding === true;
+    const { service, decision } = this.#routing;
+    if (service === undefined) return false;
+    return service.awaitsReplacement(
+      decision.backend.subset,
+      (one) => service.targetOf(one, "grpc") !== undefined,
+    );
   }
 
   pick(unreachable: readonly ChannelEndpoint[], mayLeave: boolean): ChannelEndpoint | undefined {
@@ -65,7 +76,7 @@ export class RoutedCall implements CallRoute {
     const choice = service.choiceOf(this.decision.backend.subset);
     const key = this.#called.hashOf(service, this.#request);
     const load = service.pick(nowMs, random, key, tried, choice);
-    return load && this.#called.endpointOf(load);
+    return load && (this.#called.endpointOf(load) ?? this.#called.pickWithPort(choice, key, tried));
   }
 
   whyEmpty(): string {

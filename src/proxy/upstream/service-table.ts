@@ -253,8 +253,12 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     if (update.type === "service") return this.#applyRecord(entry, update, epoch);
     const result = entry.set.apply(update, epoch);
     const wasWaiting = entry.origin === "waiting";
-    if (result.changed) {
-      entry.upstream.restarts.update(entry.set.endpoints(), this.#options.clock.nowMs());
+    const { restarts } = entry.upstream;
+    const { awaited } = restarts;
+    if (result.changed || result.outcome === "applied")
+      restarts.update(entry.set.endpoints(), this.#options.clock.nowMs(), update.restarting);
+    const hasChanged = result.changed || restarts.awaited !== awaited;
+    if (hasChanged) {
       entry.upstream.update(entry.set.endpoints());
       this.#options.sessionDrains?.follow(entry.upstream);
       this.#reportForbidden(entry);
@@ -269,7 +273,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
       this.#answered(entry, "live");
       this.#options.onChange();
     }
-    if (result.changed || (wasWaiting && result.outcome === "applied")) this.#changed(entry.key);
+    if (hasChanged || (wasWaiting && result.outcome === "applied")) this.#changed(entry.key);
     return result;
   }
 

@@ -7,6 +7,7 @@ import type { LoadReport } from "../../balancing/core/load-report.ts";
 import { PolicyByLevel } from "../../balancing/core/policy-by-level.ts";
 import { EndpointScorer } from "../../balancing/core/scorekeeper.ts";
 import type { SubsetOptions } from "../../balancing/core/subset.ts";
+import { RestartTracker } from "../../discovery/core/restart-tracker.ts";
 import { isInSubset, type LabelSubset } from "../../routing/core/label-subset.ts";
 import type { TrafficKind } from "../../routing/core/port-choice.ts";
 import type { RolloutSessionDrain } from "../../routing/core/replaced-sessions.ts";
@@ -18,7 +19,6 @@ import { invariant } from "../../shared/core/invariant.ts";
 import { isForeignLoopback } from "../../shared/core/machine-tag.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
-import { RestartTracker } from "../core/restart-tracker.ts";
 import { RetryBudget } from "../core/retry-budget.ts";
 import type { AttemptLimits } from "../exchange.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
@@ -103,9 +103,19 @@ export class UpstreamService {
     return this.#whole.candidates;
   }
 
-  /** Whether requests that find no endpoint wait, because the last instance is being replaced. */
+  /** Whether the service has no usable instance, and expects a replacement. */
   get isHolding(): boolean {
-    return this.restarts.awaited !== undefined;
+    return this.candidates.length === 0 && this.awaitsReplacement(undefined);
+  }
+
+  /** Whether a request that finds no endpoint waits, because an instance that could serve it is being replaced. */
+  awaitsReplacement(
+    subset: LabelSubset | undefined,
+    fits?: (endpoint: Endpoint) => boolean,
+  ): boolean {
+    return this.restarts.awaited.some(
+      (one) => this.allows(one) && isInSubset(one.metadata, subset) && fits?.(one) !== false,
+    );
   }
 
   /** The number of requests that count towards the in-flight limit. */
@@ -175,7 +185,6 @@ export class UpstreamService {
     }
     this.#whole.select(this.#allowed(), this.subset);
     this.#whole.version += 1;
-    this.restarts.selected(this.candidates.length > 0);
     this.#scores.update(this.candidates);
     this.onSelected?.();
   }
@@ -402,7 +411,7 @@ export class UpstreamService {
 
   #allowed(): EndpointLoad[] {
     const loads = [...this.#byId.values()];
-    if (this.#forbidden === undefined && !this.restarts.hasAnnouncements) return loads;
+    if (this.#forbidden === undefined && this.restarts.isEmpty) return loads;
     return loads.filter(
       ({ endpoint }) => this.allows(endpoint) && !this.restarts.isStopping(endpoint),
     );

@@ -206,13 +206,14 @@ function backendOf<Request>(
   const isEligible = (one: Backend): boolean =>
     (!failsWhenEmpty || one.origin === first.origin) && facts.canServe(one);
   const other = chooseBackend(backends, key, random, isEligible);
-  if (other !== undefined || failsWhenEmpty) return other ?? first;
+  if (other !== undefined) return other;
   const last =
-    first.service === service
+    first.service === service && !failsWhenEmpty
       ? (chooseBackend(fallback.split.backends, key, random, isEligible) ?? whole)
       : first;
   // A backend that is restarting is a better choice than one that is down.
-  const isHolding = (one: Backend): boolean => facts.isHolding?.(one) === true;
+  const isHolding = (one: Backend): boolean =>
+    (!failsWhenEmpty || one.origin === first.origin) && facts.isHolding?.(one) === true;
   if (!backends.some(isHolding) || isHolding(last) || facts.canServe(last)) return last;
   return chooseBackend(backends, key, random, isHolding) ?? last;
 }

@@ -16,6 +16,10 @@ export const SOURCE_LOOPBACK = "loopback";
 /** Describes a port that is registered as HTTP but uses another protocol, for replicas that read no status reports. */
 export const NOT_HTTP_LABEL = "weir-not-http";
 
+/** Marks an inbound listener that enforces access rules. `weir-tls` does not show this, because applications set it too. */
+export const ACCESS_LABEL = "weir-access";
+export const ACCESS_ENFORCED = "enforced";
+
 /** Adds the labels that have a value and fit, so that an instance at the metadata limit still registers. */
 export function withAgentLabels(
   metadata: Metadata,
@@ -33,4 +37,9 @@ export function withAgentLabels(
 /** Whether the labels show an inbound listener, which accepts connections even while its application is down. */
 export function isBehindAgent(instance: { readonly metadata: Metadata }): boolean {
   return speaksMeshTls(instance) || instance.metadata.has(SOURCE_ADDRESS_LABEL);
+}
+
+/** Whether the instance accepts mutual TLS, but is not known to enforce access rules. */
+export function isAccessUnconfirmed(instance: { readonly metadata: Metadata }): boolean {
+  return speaksMeshTls(instance) && instance.metadata.get(ACCESS_LABEL) !== ACCESS_ENFORCED;
 }

@@ -15,6 +15,18 @@ export const MAX_RESTART_HOLD_MS = 300_000;
 /** Returns how long callers may wait for the endpoint's replacement; 0 if the endpoint announces none. */
 export function restartHoldMsOf({ state, metadata }: Endpoint): number {
   if (state !== "draining") return 0;
-  const holdMs = Number(metadata.get(RESTART_HOLD_LABEL));
+  const holdMs = Number.parseFloat(metadata.get(RESTART_HOLD_LABEL) ?? "");
   return holdMs > 0 ? Math.min(holdMs, MAX_RESTART_HOLD_MS) : 0;
+}
+
+const BUSY_SUFFIX = ",busy";
+
+/** @param isBusy see `isBusyBeforeRestart` */
+export function restartAnnouncement(holdMs: number, isBusy: boolean): string {
+  return `${holdMs}${isBusy ? BUSY_SUFFIX : ""}`;
+}
+
+/** Whether the endpoint's drain takes long, so that it remains a last resort. Only requests that cannot use it wait. */
+export function isBusyBeforeRestart({ metadata }: Endpoint): boolean {
+  return metadata.get(RESTART_HOLD_LABEL)?.endsWith(BUSY_SUFFIX) === true;
 }

@@ -132,3 +132,17 @@ test.skipIf(!canUnshare)(
     expect(container.stdout).toMatch(/^single-node$/m);
   },
 );
+
+test.skipIf(!hasPython)("the restart signal reaches the application as SIGTERM", async () => {
+  const { agent, states, answer } = await startAgentUnderLoad(
+    ["--restart-signal", "SIGINT"],
+    ["SIGTERM", "handles", "true"],
+  );
+  agent.child.kill("SIGINT");
+  await waitUntil(async () => expect(await states()).toEqual(["draining"]));
+  expect(await answer()).toBe(200);
+  expect(await agent.exited).toBe(3);
+  expect(receivedSignals(agent)).toEqual(["got SIGTERM"]);
+  // The second registration carries the announcement.
+  expect(agent.stderr).toContain('"generation":2');
+});

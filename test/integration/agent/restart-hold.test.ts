@@ -14,15 +14,13 @@ import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 import { readUntilText, startTcpService } from "../../support/proxy/tcp-service.ts";
 
-const SYSTEMD = { NOTIFY_SOCKET: "/unused" };
-
 const page = async ({ adminAddress }: RunningAgent, path: string) =>
   (await fetch(`http://${adminAddress}${path}`)).text();
 
 /** Starts a control plane and a calling agent. */
 async function aCaller(settings: object = {}) {
   const mesh = await aRoutedMesh();
-  const agent = async (more: object, env = {}) => {
+  const agent = async (more: object) => {
     const flags = {
       controlPlane: mesh.address,
       listen: "127.0.0.1:0",
@@ -30,7 +28,7 @@ async function aCaller(settings: object = {}) {
       stateDir: scratchFolder(),
     };
     const running = await runAgent(
-      agentConfigFrom({ flags, env, fileText: JSON.stringify(more) }),
+      agentConfigFrom({ flags, env: {}, fileText: JSON.stringify(more) }),
       "test",
     );
     onTestFinished(() => running.leave(0).then(running.stop));
@@ -46,17 +44,18 @@ async function aCaller(settings: object = {}) {
   return {
     mesh,
     caller,
+    agent,
     sees,
     holds: (count: number) =>
       waitUntil(async () =>
         expect(await page(caller, "/metrics")).toContain(`weir_agent_in_flight ${count}\n`),
       ),
-    /** Starts the agent of the only instance, as systemd does. */
+    /** Starts the agent of the only instance. */
     async serve(port: number, protocol = "http1", more: object = {}) {
       const instances = [
         { service: "orders", id: "o", port, defaults: { protocol }, probe: { none: true } },
       ];
-      const running = await agent({ instances, ...more }, SYSTEMD);
+      const running = await agent({ instances, restartHold: "30s", ...more });
       await sees(1);
       return running;
     },
@@ -70,14 +69,50 @@ const site = async (name: string) =>
     )
   ).port;
 
-test.each([
-  [{}, 0],
-  [SYSTEMD, 30_000],
-  [{ SYSTEMD_EXEC_PID: String(process.pid) }, 30_000],
-  [{ SYSTEMD_EXEC_PID: String(process.ppid) }, 0],
-  [{ ...SYSTEMD, WEIR_RESTART_HOLD: "0s" }, 0],
-])("only a systemd service announces restarts by default: case %#", (env, holdMs) => {
-  expect(agentConfigFrom({ flags: {}, env }).restartHold).toBe(holdMs);
+test("callers that start during a restart hold their first requests", async () => {
+  const { mesh, agent, serve, sees } = await aCaller();
+  const old = await serve(await site("old"), "http1", {
+    restartSignal: "SIGQUIT",
+    restartHold: undefined,
+  });
+  process.emit("SIGQUIT");
+  await old.leave();
+  await sees(0);
+  const [late, library] = [await agent({}), await aMesh(mesh.address)];
+  const held = Promise.all([
+    library.fetch("http://orders.weir/").then((response) => response.text()),
+    sendRoutedHttp1(late.listenAddress, "/").then(({ body }) => body),
+  ]);
+  await waitUntil(async () => expect(await page(late, "/endpoints")).toContain('"live"'));
+  await serve(await site("new"));
+  expect(await held).toEqual(["new 0", "new 0"]);
+});
+
+test("a request waits for the last instance of its subset, while a subset that is down fails at once", async () => {
+  const { mesh, caller, agent, sees, holds } = await aCaller();
+  await mesh.instance("v1-a");
+  const instance = { service: "orders", port: await site("old"), metadata: { version: "v2" } };
+  const old = await agent({
+    restartHold: "30s",
+    instances: [{ ...instance, id: "v2-a", probe: { none: true } }],
+  });
+  await sees(2);
+  const rules = ["v2", "v3"].map((version) => ({
+    name: version,
+    matches: [{ path: { prefix: `/${version}` } }],
+    backends: [{ subset: { version } }],
+    whenEmpty: "fail",
+  }));
+  await mesh.route({ rules });
+  await old.leave();
+  await sees(1);
+  expect((await sendRoutedHttp1(caller.listenAddress, "/v3")).body).toContain(
+    "no instance can take it",
+  );
+  const held = sendRoutedHttp1(caller.listenAddress, "/v2");
+  await holds(1);
+  await mesh.instance("v2-b");
+  expect((await held).body).toBe("v2-b");
 });
 
 test("an agent, a gateway and the library hold POST requests while the only instance restarts", async () => {
@@ -171,6 +206,8 @@ test("a request is held while the other backend of its rule is down, and moves t
 
 test.each([
   ["its application has exited", 0, {}],
+  ["its agent has the default settings", undefined, { restartHold: undefined }],
+  ["its agent stops without the restart signal", undefined, { restartSignal: "SIGQUIT" }],
   ["no replacement has arrived during the hold [full]", undefined, { restartHold: "200ms" }],
 ])("a service fails before the request's timeout if %s", async (_, drainMs, settings) => {
   const { caller, serve, sees } = await aCaller();

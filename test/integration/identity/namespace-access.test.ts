@@ -53,3 +53,24 @@ test("a misnamed NamespaceAccess is rejected, and one in an unsecured mesh is re
   const { services } = await mesh.api.admin.listCallers({ namespace: "", service: "" });
   expect(services).toMatchObject([{ isIsolated: true, hasRules: false, unguardedCount: 1 }]);
 });
+
+test("an application that terminates mutual TLS itself is named, unlike one behind an inbound port", async () => {
+  const mesh = await aMeshWithIdentities();
+  await mesh.apply(name.kind, {}, name);
+  await mesh.apply("Access", { allow: [{ callers: ["web"] }] });
+  const identity = await ca.identity("orders");
+  const aPort = async () => (await aServer((_, response) => response.end())).port;
+  const direct = await aPort();
+  await mesh.beside(identity, await aPort());
+  await (await mesh.beside(identity, direct, "metadata: { weir-tls: mesh }")).sees(2);
+  const api = connectApi(mesh.address);
+  onTestFinished(() => api.close());
+  const { services } = await api.admin.listCallers({ namespace: "", service: "" });
+  expect(services).toMatchObject([{ unguardedCount: 0, unconfirmedInstances: [`o-${direct}`] }]);
+  for (const one of [name, { ...name, kind: "Access", name: "orders" }]) {
+    const { resource = expect.unreachable() } = await api.resources.getResource({ name: one });
+    expect(await ineffectiveProtectionWarnings(api, [resource])).toEqual([
+      expect.stringContaining(`o-${direct}: either the application terminates`),
+    ]);
+  }
+});

@@ -12,6 +12,9 @@ function orders(of: Partial<ServiceCallers>): FactsChange {
     isAudit: false,
     isIsolated: false,
     isStrict: false,
+    unguardedInstances: [],
+    unconfirmedCount: 0,
+    unconfirmedInstances: [],
   };
   return (well) => ({ ...well, callers: [{ ...service, ...none, unguardedCount: 0, ...of }] });
 }
@@ -31,9 +34,15 @@ export const ACCESS_FAULT_CASES: readonly CheckFaultCase[] = [
   },
   {
     id: "access-not-enforced",
-    change: orders({ isIsolated: true, unguardedCount: 1 }),
-    says: /1 instance without mutual TLS/,
+    change: orders({ isIsolated: true, unguardedCount: 1, unguardedInstances: ["o-1"] }),
+    says: /1 instance without mutual TLS: o-1/,
     mends: /weir token create/,
+  },
+  {
+    id: "access-not-confirmed",
+    change: orders({ isIsolated: true, unconfirmedCount: 1, unconfirmedInstances: ["o-1"] }),
+    says: /1 instance that may accept every caller: o-1/,
+    mends: /--inbound auto/,
   },
   {
     id: "namespace-not-isolated",

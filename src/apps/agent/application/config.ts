@@ -20,7 +20,6 @@ import { securityViolations } from "../../../shared/config/security-fields.ts";
 import { withoutSecrets } from "../../../shared/config/without-secrets.ts";
 import { isLoopback } from "../../../shared/core/loopback.ts";
 import type { MeshError } from "../../../shared/core/mesh-error.ts";
-import { DEFAULT_RESTART_HOLD_MS } from "../../../shared/core/restart-hold.ts";
 import { type AgentConfigInput, exposedTokenViolations } from "../config/input.ts";
 import { type AgentSettings, commandFields } from "../config/schema.ts";
 import { exposedTcpPortViolations, parseTcpPorts, type TcpPort } from "../config/tcp.ts";
@@ -81,7 +80,6 @@ export function applicationConfig(
   return {
     ...settings,
     traces: spans?.url,
-    restartHold: settings.restartHold ?? (isSystemdService(env) ? DEFAULT_RESTART_HOLD_MS : 0),
     // Subscribes to the called services at startup, because database clients have short connect timeouts.
     ...toWatchPlan({
       ...settings,
@@ -104,11 +102,6 @@ export function applicationConfig(
       ),
     ),
   };
-}
-
-/** The process id is compared, because every descendant of a service inherits the variable, even a desktop's shell. */
-function isSystemdService(env: SettingsOrigin["env"]): boolean {
-  return Boolean(env["NOTIFY_SOCKET"]) || env["SYSTEMD_EXEC_PID"] === String(process.pid);
 }
 
 /** Reports duplicate listen addresses, which would otherwise fail at startup as if another process held the port. */

@@ -163,7 +163,7 @@ export class ServicePortManager {
     for (const key of keys) {
       const upstream = this.#table.entry(key)?.upstream;
       if (upstream === undefined) continue;
-      if (upstream.isHolding || hasUsableDestination(upstream, destination)) return true;
+      if (hasUsableDestination(upstream, destination)) return true;
       for (const other of upstream.rules?.others ?? []) keys.add(other);
     }
     return false;

@@ -165,7 +165,14 @@ export const agentSchema = z.strictObject({
   restartHold: setting(
     boundedDuration({ minMs: 0, maxMs: MAX_RESTART_HOLD_MS }).optional(),
     "<duration> when the last instance of a service shuts down, maximum time for which callers hold new requests until a replacement is healthy",
-    { default: "30s in a systemd service and with --docker, otherwise 0s", ...RELOADABLE },
+    {
+      default: "30s with --restart-signal or --docker, otherwise 0s",
+      ...RELOADABLE,
+    },
+  ),
+  restartSignal: setting(
+    enumField(["SIGINT", "SIGQUIT"]).optional(),
+    "<signal> SIGINT or SIGQUIT: the stop signal that announces a restart, as in systemd's RestartKillSignal. Callers then hold requests only after this signal, and the application receives SIGTERM instead",
   ),
   closeTimeout: setting(
     boundedDuration({ minMs: 0, maxMs: 86_400_000 }).default(20_000),

@@ -6,6 +6,7 @@ import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { hasPortChanged, portOf } from "../../../shared/core/host-port.ts";
 import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
+import { DEFAULT_RESTART_HOLD_MS } from "../../../shared/core/restart-hold.ts";
 import type { ClosedPort, DockerProblem } from "../../../shared/core/status-report.ts";
 import type { SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
@@ -32,6 +33,8 @@ export interface ProxyDependencies
     InstanceDependencies,
     TraceDependencies {
   readonly processStats: () => ProcessStats;
+  /** Whether the process has received its `restartSignal`. */
+  readonly isRestarting?: () => boolean;
   /** In a worker process, the request tap that replaces the proxy's own. */
   readonly tap?: Tap;
   /** Set in the primary process of an agent with workers. */
@@ -230,11 +233,14 @@ export class MeshProxy {
    * @param drainMs 0 for instances that have already exited
    * @param holdMs how long callers wait for a replacement; 0 for instances that will not return
    */
-  leave(
-    drainMs = this.#config.drainDeadline,
-    holdMs = this.#config.restartHold ?? 0,
-  ): Promise<void> {
+  leave(drainMs = this.#config.drainDeadline, holdMs = this.#holdAtShutdownMs()): Promise<void> {
     return this.instances.leave(drainMs, holdMs);
+  }
+
+  #holdAtShutdownMs(): number {
+    const { restartHold, restartSignal } = this.#config;
+    if (restartSignal === undefined) return restartHold ?? 0;
+    return this.#deps.isRestarting?.() ? (restartHold ?? DEFAULT_RESTART_HOLD_MS) : 0;
   }
 
   /** Closes the request and inbound ports immediately, and resolves when their connections have ended. */

@@ -58,6 +58,8 @@ export interface ProcessRuntime {
   readonly cache: CacheDirectory;
   /** `undefined` if the process has not joined a secured cluster. */
   readonly joined: JoinedIdentity | undefined;
+  /** Whether the process has received its `restartSignal`. */
+  readonly isRestarting: () => boolean;
 }
 
 /** @throws MeshError */
@@ -81,7 +83,32 @@ export async function openRuntime(
     (claimed) => claimed.release(),
   );
   const admission = new AdmissionQueues();
-  return { softwareVersion, log, security, admission, changes: new ChangeQueue(), cache, joined };
+  return {
+    softwareVersion,
+    log,
+    security,
+    admission,
+    changes: new ChangeQueue(),
+    cache,
+    joined,
+    isRestarting: watchRestartSignal(config, cleanup),
+  };
+}
+
+/**
+ * A signal is the only way to learn of a restart from systemd without privileges: D-Bus, which shows the job's type,
+ * rejects dynamic users on many systems.
+ */
+function watchRestartSignal({ restartSignal }: ProxyConfig, cleanup: CleanupStack): () => boolean {
+  let isReceived = false;
+  const receive = (): void => {
+    isReceived = true;
+  };
+  if (restartSignal !== undefined) {
+    process.once(restartSignal, receive);
+    cleanup.defer(() => void process.off(restartSignal, receive));
+  }
+  return () => isReceived;
 }
 
 /** Uses the replica addresses saved with the identity, unless the settings name a control plane. */
@@ -166,6 +193,7 @@ export async function openProxy(
     prober: options.prober ?? proberByKind(PROBERS_BY_KIND),
     lastKnownGood: endpointCache(runtime, member),
     placeInstance: (local) => withInboundAddress(local, surroundings),
+    isRestarting: runtime.isRestarting,
     openUplink: workers?.openUplink,
     source: caller && (() => caller),
     workers,

@@ -5,6 +5,7 @@ import type { PathRoute } from "../../../routing/core/match.ts";
 import type { PlacedUpstream } from "../../../routing/core/upstream-places.ts";
 import type { SettingSource } from "../../../shared/config/parse-settings.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { StopSignal } from "../../../shared/core/signals.ts";
 import type { ProxySettings } from "../config/schema.ts";
 
 export interface ProxyConfig
@@ -14,6 +15,7 @@ export interface ProxyConfig
   /** The complete URL for spans; `undefined` for none. */
   readonly traces: string | undefined;
   readonly drainDeadline: number;
+  readonly restartSignal?: StopSignal | undefined;
   readonly restartHold?: number | undefined;
   readonly closeTimeout: number;
   /** Whether the default request timeout is off for host names that the settings do not list. See `DataPlaneConfig`. */

@@ -24,6 +24,8 @@ export interface ServiceChange {
   readonly upserts: readonly Endpoint[];
   readonly removed: readonly string[];
   readonly evicted: readonly string[];
+  /** The endpoints whose replacements the primary expects. */
+  readonly restarting: readonly Endpoint[];
 }
 
 export interface WorkerCredentials {

@@ -72,7 +72,7 @@ export class PrimaryLink implements Uplink {
     this.#send({ type: "busy", key, sequence, counts });
   }
 
-  #snapshot({ key, isWhole, upserts, removed, evicted, exists }: ServiceChange) {
+  #snapshot({ key, isWhole, upserts, removed, evicted, exists, restarting }: ServiceChange) {
     const known = (isWhole ? undefined : this.#endpoints.get(key)) ?? new Map<string, Endpoint>();
     this.#endpoints.set(key, known);
     const removals = evicted
@@ -89,6 +89,7 @@ export class PrimaryLink implements Uplink {
       digest: EMPTY_DIGEST,
       exists,
       removals,
+      restarting,
       upserts: [...known.values()],
     } as const satisfies Partial<EndpointsUpdate>;
   }

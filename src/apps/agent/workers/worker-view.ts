@@ -44,7 +44,7 @@ export class WorkerSubscriptions {
 
   /** Sends a service's changes to the worker, if the worker is subscribed to the service. */
   publish(
-    { key, set, defaults, resources, exists, origin }: ServiceEntry,
+    { key, set, defaults, resources, exists, origin, upstream }: ServiceEntry,
     evicted: readonly string[],
   ): void {
     const followed = this.#services.get(key);
@@ -59,6 +59,7 @@ export class WorkerSubscriptions {
       key,
       exists,
       evicted,
+      restarting: upstream.restarts.awaited,
       sequence: followed.sequence,
       isWhole: sent === undefined,
       record: sent && isSameRecord ? undefined : { defaults, ...(resources && { resources }) },

@@ -89,6 +89,7 @@ const GROUPS = {
     Application: [
       "drainDeadline",
       "restartHold",
+      "restartSignal",
       "closeTimeout",
       "stop*",
       "forwardSighup",

@@ -67,7 +67,8 @@ export function configureAgentCommand(
       },
       async stop(signal = "SIGTERM") {
         await agent.leave(started.hasEnded ? 0 : undefined);
-        const exitCode = await started.stop(signal, config.stopTimeout);
+        const forwarded = signal === config.restartSignal ? "SIGTERM" : signal;
+        const exitCode = await started.stop(forwarded, config.stopTimeout);
         await running.stop();
         return exitCode;
       },

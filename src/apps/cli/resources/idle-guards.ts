@@ -9,6 +9,7 @@ import {
 import { findForeignRegexSyntax } from "../../../routing/core/foreign-syntax.ts";
 import { LIMITS_KIND, type LimitsSpec } from "../../../routing/core/limits/limit-spec.ts";
 import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
+import { isAccessUnconfirmed } from "../../../shared/core/agent-labels.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 
@@ -33,6 +34,11 @@ export async function ineffectiveProtectionWarnings(
       .then(({ instances }) => instances, ignoreLookupError);
     if (listed === undefined) continue;
     const unmarked = listed.filter(({ instance }) => !speaksMeshTls(instance)).length;
+    const unconfirmed = listed
+      .map(({ instance }) => instance)
+      .filter(isAccessUnconfirmed)
+      .map(({ id }) => id);
+    warnings.push(...unconfirmedInAccess(subject, kind, spec, unconfirmed));
     if (listed.length === 0) warnings.push(...(await withoutInstances(api, name, spec)));
     else if (unmarked > 0 && kind === "Access")
       warnings.push(
@@ -91,7 +97,27 @@ async function idleInNamespace(
     warnings.push(
       `${subject} is not enforced for ${abbreviateList(unguarded)}: only instances behind an agent that has joined a secured mesh enforce it`,
     );
-  return warnings;
+  const unconfirmed = services.flatMap(({ service, unconfirmedInstances }) =>
+    unconfirmedInstances.map((id) => `${service}/${id}`),
+  );
+  return [...warnings, ...unconfirmedWarnings(subject, unconfirmed)];
+}
+
+function unconfirmedInAccess(
+  subject: string,
+  kind: string,
+  spec: string,
+  instances: readonly string[],
+): string[] {
+  const hasRules = kind === "Access" && JSON.parse(spec).allow !== undefined;
+  return hasRules ? unconfirmedWarnings(subject, instances) : [];
+}
+
+function unconfirmedWarnings(subject: string, instances: readonly string[]): string[] {
+  if (instances.length === 0) return [];
+  return [
+    `${subject} may not be enforced at ${abbreviateList(instances)}: either the application terminates mutual TLS itself, or its agent or library is too old to confirm enforcement`,
+  ];
 }
 
 function idleInLimits(kind: string, spec: string): string[] {

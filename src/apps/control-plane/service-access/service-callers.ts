@@ -1,5 +1,6 @@
 import type { ServiceCallers } from "../../../api/callers.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
+import { isAccessUnconfirmed } from "../../../shared/core/agent-labels.ts";
 import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { MeshTraffic } from "../traffic/traffic.ts";
@@ -18,7 +19,9 @@ export function reportServiceCallers(
   const nowMs = clock.nowMs();
   const view = discovery.find(key);
   const { access, isStrict, isIsolated, isPlaintext } = transportRulesOf(view?.resources, meshMode);
-  const unmarked = (view?.endpoints() ?? []).filter((endpoint) => !speaksMeshTls(endpoint));
+  const endpoints = view?.endpoints() ?? [];
+  const unconfirmed = endpoints.filter(isAccessUnconfirmed);
+  const unmarked = endpoints.filter((endpoint) => !speaksMeshTls(endpoint));
   const plaintext = unmarked.filter(isPlaintext);
   return {
     ...splitServiceKey(key),
@@ -28,6 +31,9 @@ export function reportServiceCallers(
     hasRules: access?.allow !== undefined,
     isAudit: access?.audit === true,
     unguardedCount: unmarked.length,
+    unguardedInstances: unmarked.slice(0, MAX_NAMED).map(({ id }) => id),
+    unconfirmedCount: unconfirmed.length,
+    unconfirmedInstances: unconfirmed.slice(0, MAX_NAMED).map(({ id }) => id),
     plaintextCount: plaintext.length,
     plaintextInstances: plaintext.slice(0, MAX_NAMED).map(({ id }) => id),
     openPorts: store.callers.openPortsOf(key, nowMs),

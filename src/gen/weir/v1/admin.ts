@@ -953,6 +953,15 @@ export interface ServiceCallers {
   isAudit: boolean;
   /** Whether the service's namespace has a NamespaceAccess resource. The instances in `unguarded_count` do not enforce it. */
   isIsolated: boolean;
+  /** The IDs of up to ten instances counted in `unguarded_count`. */
+  unguardedInstances: string[];
+  /**
+   * The number of instances that accept mutual TLS but are not known to enforce access rules: applications that
+   * terminate TLS themselves, and instances behind an older agent or library.
+   */
+  unconfirmedCount: number;
+  /** The IDs of up to ten instances counted in `unconfirmed_count`. */
+  unconfirmedInstances: string[];
 }
 
 /** The response of AdminService.ListCallers. */
@@ -4983,6 +4992,9 @@ function createBaseServiceCallers(): ServiceCallers {
     isStrict: false,
     isAudit: false,
     isIsolated: false,
+    unguardedInstances: [],
+    unconfirmedCount: 0,
+    unconfirmedInstances: [],
   };
 }
 
@@ -5023,6 +5035,15 @@ export const ServiceCallers: MessageFns<ServiceCallers> = {
     }
     if (message.isIsolated !== false) {
       writer.uint32(96).bool(message.isIsolated);
+    }
+    for (const v of message.unguardedInstances) {
+      writer.uint32(106).string(v!);
+    }
+    if (message.unconfirmedCount !== 0) {
+      writer.uint32(112).uint32(message.unconfirmedCount);
+    }
+    for (const v of message.unconfirmedInstances) {
+      writer.uint32(122).string(v!);
     }
     return writer;
   },
@@ -5134,6 +5155,30 @@ export const ServiceCallers: MessageFns<ServiceCallers> = {
             }
 
             message.isIsolated = reader.bool();
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.unguardedInstances.push(reader.string());
+            continue;
+          }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.unconfirmedCount = reader.uint32();
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.unconfirmedInstances.push(reader.string());
             continue;
           }
         }

@@ -548,6 +548,11 @@ export interface ResourceUpdate {
    * the newest positions in `WatchHello.seen` when reconnecting.
    */
   positions: OriginPosition[];
+  /**
+   * For an ENDPOINTS update, up to 16 removed endpoints whose replacements are expected. A client may hold the requests
+   * that only these endpoints could serve. Each update replaces the list, which is not part of the digest.
+   */
+  restarting: Endpoint[];
 }
 
 /**
@@ -2811,6 +2816,7 @@ function createBaseResourceUpdate(): ResourceUpdate {
     removals: [],
     digest: undefined,
     positions: [],
+    restarting: [],
   };
 }
 
@@ -2866,6 +2872,9 @@ export const ResourceUpdate: MessageFns<ResourceUpdate> = {
     }
     for (const v of message.positions) {
       OriginPosition.encode(v!, writer.uint32(122).fork()).join();
+    }
+    for (const v of message.restarting) {
+      Endpoint.encode(v!, writer.uint32(130).fork()).join();
     }
     return writer;
   },
@@ -3001,6 +3010,14 @@ export const ResourceUpdate: MessageFns<ResourceUpdate> = {
             }
 
             message.positions.push(OriginPosition.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.restarting.push(Endpoint.decode(reader, reader.uint32()));
             continue;
           }
         }
