@@ -18,10 +18,7 @@ if (major === 23 || (major === 24 && minor === 0)) refuse("22 (from 22.19), or 2
 function refuse(needed: string): never {
   const advice =
     "install a newer version, for example with `npm install -g n && n lts`, and start the program with it";
-  throw Object.assign(
-    new Error(
-      `weir-mesh needs Node ${needed} or newer, this is ${process.versions.node}: ${advice}`,
-    ),
-    { code: "NODE_TOO_OLD" },
-  );
+  const { node } = process.versions;
+  const error = new Error(`weir-mesh needs Node ${needed} or newer, this is ${node}: ${advice}`);
+  throw Object.assign(error, { code: "NODE_TOO_OLD" });
 }
