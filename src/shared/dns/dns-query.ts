@@ -44,8 +44,9 @@ export function parseDnsQuery(message: Buffer): DnsQuery | undefined {
   if (packet === undefined || asked === undefined || end === undefined) return refused;
   const { name, type } = asked;
   const question = message.subarray(HEADER_BYTES, end);
-  const refusal = asked.class === "IN" || asked.class === "ANY" ? undefined : "REFUSED";
+  const classRefusal = asked.class === "IN" || asked.class === "ANY" ? undefined : "REFUSED";
   const opt = packet.additionals?.find((record) => record.type === "OPT");
+  const refusal = opt?.ednsVersion ? "BADVERS" : classRefusal;
   return { ...refused, refusal, name, type, question, udpBytes: opt?.udpPayloadSize };
 }
 

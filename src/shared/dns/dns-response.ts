@@ -10,7 +10,7 @@ import {
 import type { DnsAnswer, DnsRecord, DnsResponseCode } from "./core/dns-message.ts";
 import { type DnsQuery, HEADER_BYTES } from "./dns-query.ts";
 
-/** Source: RFC 1035, 4.1.1. */
+/** The header holds a code's low four bits, and the OPT record holds the rest. Sources: RFC 1035, 4.1.1; RFC 6891, 6.1.3. */
 const CODES: Readonly<Record<DnsResponseCode, number>> = {
   NOERROR: 0,
   FORMERR: 1,
@@ -18,6 +18,7 @@ const CODES: Readonly<Record<DnsResponseCode, number>> = {
   NXDOMAIN: 3,
   NOTIMP: 4,
   REFUSED: 5,
+  BADVERS: 16,
 };
 
 /** Disables caching, because instances and services can appear or disappear within milliseconds. */
@@ -44,7 +45,7 @@ export function encodeDnsResponse(
   { code, zone = "", records }: DnsAnswer,
   { maxBytes, asksAgain }: DnsResponseLimit,
 ): Buffer {
-  const opt = query.udpBytes === undefined ? [] : [optRecord()];
+  const opt = query.udpBytes === undefined ? [] : [optRecord(CODES[code] >> 4)];
   const isNegative = zone !== "" && records.length === 0 && code !== "SERVFAIL";
   const authorities = isNegative ? [bytesOf({ name: zone, ...soa(zone) })] : [];
   const start = HEADER_BYTES + query.question.length;
@@ -57,7 +58,7 @@ export function encodeDnsResponse(
     type: "response",
     id: query.id,
     flags:
-      CODES[code] |
+      (CODES[code] & 0xf) |
       (zone === "" ? 0 : AUTHORITATIVE_ANSWER) |
       (query.wantsRecursion ? RECURSION_DESIRED : 0) |
       (isCut && asksAgain ? TRUNCATED_RESPONSE : 0),
@@ -142,9 +143,9 @@ function soa(zone: string) {
   return { type: "SOA" as const, ttl: TTL_S, data };
 }
 
-function optRecord(): Buffer {
-  const none = { extendedRcode: 0, ednsVersion: 0, flags: 0, flag_do: false, options: [] };
-  return bytesOf({ type: "OPT", name: ".", udpPayloadSize: OWN_UDP_BYTES, ...none });
+function optRecord(extendedRcode: number): Buffer {
+  const none = { ednsVersion: 0, flags: 0, flag_do: false, options: [] };
+  return bytesOf({ type: "OPT", name: ".", udpPayloadSize: OWN_UDP_BYTES, extendedRcode, ...none });
 }
 
 function pointingTo(offset: number, content: Content): Buffer {

@@ -1,4 +1,4 @@
-import { getServers } from "node:dns";
+import { Resolver } from "node:dns";
 import type { Socket } from "node:net";
 import { resetSocket } from "../../../proxy/connections/reset-socket.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
@@ -47,11 +47,15 @@ export async function openBridge(
   cleanup: CleanupStack,
 ): Promise<() => string | undefined> {
   const { clock, log, engine, containers, host, cache } = deps;
-  const { networkTool = runNetworkTool, nameServers = getServers() } = options;
+  const { networkTool = runNetworkTool } = options;
+  // Only a new resolver reads resolv.conf again, which DHCP or a VPN may have changed.
+  const readNameServers = (): readonly string[] =>
+    options.nameServers ?? new Resolver().getServers();
+  let nameServers = readNameServers();
   const subnet = deps.config().docker;
   const dns = new ContainerDns({
     subnet,
-    nameServers,
+    nameServers: () => nameServers,
     serviceAt: (address) => identifyCaller(deps, address),
     addressOf: (service) => addresses.resolve(service),
   });
@@ -86,6 +90,7 @@ export async function openBridge(
   // The checks are independent, so that the rules are restored even while Docker hangs.
   const networkProblem = keepChecking(deps, cleanup, () => engine.ensureNetwork(subnet));
   const rulesProblem = keepChecking(deps, cleanup, async () => {
+    nameServers = readNameServers();
     await network.ensure();
     await addresses.review();
   });

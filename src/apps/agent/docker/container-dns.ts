@@ -14,7 +14,7 @@ const MAX_PENDING = 1_000;
 export interface ContainerDnsOptions {
   readonly subnet: BridgeSubnet;
   /** The DNS servers for names outside the mesh. */
-  readonly nameServers: readonly string[];
+  readonly nameServers: () => readonly string[];
   /** Returns the service of the container with this address. */
   serviceAt(address: string): Promise<ServiceKey | undefined>;
   /** Returns `undefined` if the service does not exist. */
@@ -45,7 +45,7 @@ export class ContainerDns implements DnsHandler {
     this.#pending[kind]++;
     const response = await (kind === "mesh"
       ? this.#answer(query, hostOf(peer))
-      : forwardDnsQuery(message, transport, nameServers)
+      : forwardDnsQuery(message, transport, nameServers())
     ).catch(() => undefined);
     this.#pending[kind]--;
     return response ?? encode(query, "SERVFAIL");

@@ -5,6 +5,7 @@ export type DnsResponseCode =
   | "SERVFAIL"
   | "NXDOMAIN"
   | "NOTIMP"
+  | "BADVERS"
   | "REFUSED";
 
 export type DnsRecord =

@@ -1,3 +1,4 @@
+import { portOf } from "../../../../shared/core/host-port.ts";
 import { nftChain, RULES_CHECK_PORT } from "../../upstreams/core/capture-rules.ts";
 import { BRIDGE_NAME, type BridgeSubnet } from "./subnet.ts";
 
@@ -43,6 +44,13 @@ export function bridgeRules(
     // Without this chain, host processes that listen on all addresses would answer at the service addresses.
     ...nftChain("unassigned", "filter hook input priority 0", [
       "ct status dnat return",
+      // A call to the listener's own port number keeps its destination, so the kernel does not mark it as translated.
+      ...redirects
+        .filter(({ address, listen }) => listen.startsWith(`${address}:`))
+        .map(
+          ({ address, listen }) =>
+            `iifname "${BRIDGE_NAME}" ip daddr ${address} tcp dport ${portOf(listen)} return`,
+        ),
       `ip daddr ${serviceRange} meta l4proto tcp reject with tcp reset`,
       `ip daddr ${serviceRange} meta l4proto udp reject`,
     ]),
