@@ -88,6 +88,20 @@ test("callers that start during a restart hold their first requests", async () =
   expect(await held).toEqual(["new 0", "new 0"]);
 });
 
+test("an upstream that selects an instance waits for that instance, although another one is usable", async () => {
+  const listen = `127.0.0.1:${await freePort()}`;
+  const { mesh, serve, sees, holds } = await aCaller({ upstream: [`orders@o=${listen}`] });
+  const old = await serve(await site("old"));
+  await mesh.instance("v1-a");
+  await sees(2);
+  await old.leave();
+  await sees(1);
+  const held = sendRoutedHttp1(listen, "/");
+  await holds(1);
+  await mesh.instance("o");
+  expect((await held).body).toBe("o");
+});
+
 test("a request waits for the last instance of its subset, while a subset that is down fails at once", async () => {
   const { mesh, caller, agent, sees, holds } = await aCaller();
   await mesh.instance("v1-a");

@@ -67,7 +67,7 @@ function objectionOf(endpoint: Endpoint, upstream: UpstreamService): AvoidanceRe
   }
   if (upstream.targetOf(endpoint, "http") !== undefined) return undefined;
   const names = endpoint.ports.map(({ name }) => name).join(", ");
-  const why = `it has no port "${upstream.settings.port}", only: ${names}; requests that it gets fail with 503: correct the service's port in the agent's settings`;
+  const why = `it has no port "${upstream.settings.port}", only: ${names}; its requests go to an instance that has the port, or else fail with 503: correct the service's port in the agent's settings`;
   return { by: "port", why };
 }
 

@@ -44,6 +44,7 @@ const UNSUPPORTED = [
   "workloadDir",
   "joinTokenFile",
   "takeOver",
+  "restartSignal",
 ];
 
 /** @throws MeshError INVALID_ARGUMENT that lists every problem with its location and its fix */

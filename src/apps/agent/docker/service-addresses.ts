@@ -189,7 +189,10 @@ export class ServiceAddresses {
   #distinctPorts(key: ServiceKey): Set<number> {
     const { plane, localPortsOf } = this.#options;
     const local = localPortsOf(key).map((ports) => ports.map(({ port }) => port));
-    const registered = plane.table.entry(key)?.set.endpoints().map(applicationPorts) ?? [];
+    const entry = plane.table.entry(key);
+    // A call that is held during a deploy must reach the right port of the replacement.
+    const endpoints = entry ? [...entry.set.endpoints(), ...entry.upstream.restarts.awaited] : [];
+    const registered = endpoints.map(applicationPorts);
     // The numbers come from the metadata of other hosts, and one invalid number would make nft reject all rules.
     return new Set(
       [...local, ...registered]
