@@ -21,6 +21,8 @@ export interface JoinSettings {
   readonly join?: string | undefined;
   readonly joinTokenFile?: string | undefined;
   readonly joinPin?: string | undefined;
+  /** Whether a new token may replace a saved identity that has a different first service. Default: `false`. */
+  readonly mayChangeServices?: boolean;
 }
 
 /** @returns `undefined` if no join credential is configured. @throws MeshError INVALID_ARGUMENT */

@@ -11,7 +11,7 @@ import type { MeshIdentity, Svid } from "../mesh-identity.ts";
 import { identityInCertificate, whyDistrusted } from "../tls/peer-identity.ts";
 import { type EnrolmentOptions, joinWithNewKey, renewSavedIdentity } from "./enrol.ts";
 import { idAndHolderOf, type SavedIdentity, saveIdentity } from "./identity-folder.ts";
-import type { JoinCredential } from "./join-credential.ts";
+import type { JoinCredential, JoinSettings } from "./join-credential.ts";
 
 /** How often to check whether a renewal is due. A single long timer would miss time spent in system sleep. */
 const CHECK_MS = 1_000;
@@ -22,12 +22,14 @@ const SPREAD = { share: 0.1, maxMs: 30_000 };
 /** The retry delay after a rejected renewal. Long, because only an operator can fix a rejection. */
 const REFUSED_RETRY_MS = 60_000;
 
-export interface ManagedIdentityOptions extends EnrolmentOptions {
+export interface ManagedIdentityOptions
+  extends EnrolmentOptions,
+    Pick<JoinSettings, "mayChangeServices"> {
   readonly folder: string;
   /** Used to join again if the certificate can no longer be renewed. */
   readonly token?: JoinCredential | undefined;
   /** Default: `saveIdentity`. */
-  readonly save?: (folder: string, saved: SavedIdentity) => Promise<void>;
+  readonly save?: typeof saveIdentity;
 }
 
 /** A member's certificates and trust data. Renews certificates at half their lifetime, and saves every change. */
@@ -56,7 +58,11 @@ export class ManagedIdentity implements MeshIdentity {
     const after: Clock["after"] = (delayMs, task) =>
       this.#isKeptFresh ? clock.after(delayMs, task) : () => undefined;
     const onFailure = (error: Error): void => log.warn({}, error.message);
-    this.#file = new RetriedSave({ after }, () => save(folder, this.#saved), onFailure);
+    this.#file = new RetriedSave(
+      { after },
+      () => save(folder, this.#saved, options.mayChangeServices),
+      onFailure,
+    );
   }
 
   svids(): readonly [Svid, ...Svid[]] {
@@ -174,7 +180,7 @@ export class ManagedIdentity implements MeshIdentity {
   }
 
   async #next(): Promise<SavedIdentity> {
-    const { clock, log, token, transport } = this.#options;
+    const { clock, log, token, transport, mayChangeServices } = this.#options;
     const enrolling = { clock, log, transport, addresses: this.addresses };
     if (token?.isAccount === true) {
       const next = await joinWithNewKey({ ...token, pin: this.#saved.trust.pin }, enrolling);
@@ -185,8 +191,8 @@ export class ManagedIdentity implements MeshIdentity {
     if (token === undefined) return renew();
     // The saved identity is not from this token, so the join failed at startup. Try to join again.
     if (!token.hasMade(idAndHolderOf(saved).holder))
-      return joinWithNewKey(token, enrolling, saved).catch((error: Error) =>
-        isIdentityMismatchError(error) ? Promise.reject(error) : renew(),
+      return joinWithNewKey(token, enrolling, mayChangeServices ? undefined : saved).catch(
+        (error: Error) => (isIdentityMismatchError(error) ? Promise.reject(error) : renew()),
       );
     return renew().catch((error: MeshError) => {
       if (!hasErrorCondition(error, "EXPIRED_BEYOND_RENEWAL")) throw error;

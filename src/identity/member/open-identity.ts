@@ -32,7 +32,8 @@ export async function loadIdentity(source: IdentitySource): Promise<ManagedIdent
   prepareIdentityFolder(folder);
   let next: SavedIdentity;
   try {
-    next = await joinWithNewKey(token, saved ? { ...source, patienceMs: 0 } : source, saved);
+    const present = source.mayChangeServices ? undefined : saved;
+    next = await joinWithNewKey(token, saved ? { ...source, patienceMs: 0 } : source, present);
   } catch (error) {
     if (saved === undefined || !(error instanceof MeshError) || isIdentityMismatchError(error))
       throw error;
@@ -42,7 +43,7 @@ export async function loadIdentity(source: IdentitySource): Promise<ManagedIdent
     if (error.code !== "UNAUTHENTICATED") kept.markRefusedByReplica();
     return kept;
   }
-  await saveIdentity(folder, next);
+  await saveIdentity(folder, next, source.mayChangeServices);
   return keep(next);
 }
 

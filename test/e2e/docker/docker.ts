@@ -48,6 +48,7 @@ async function followPage({ example, second }: Hosts, say: Say): Promise<void> {
   const page = markedCodeBlocksIn("docs/tasks/docker.md", "docker");
   say("the page: one host");
   assert.match(await example.run(`${page.get("one-host")}`), /web called orders on/);
+  await example.run(`${page.get("deploy")}`);
   say(await example.run("docker compose -f weir.yaml exec -T server weir check"));
   await example.run(
     "nft delete table inet weir_docker; ip route del local 10.87.128.0/17 dev weir0 table local",

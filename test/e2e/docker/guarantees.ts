@@ -48,7 +48,9 @@ export const GUARANTEES_UNDER_LOAD: Readonly<Record<string, Guarantee>> = {
     const { answer } = await startSlowRequest(hosts, 14_000);
     await hosts.docker.run("docker kill --signal CONT weir-e2e-reports-1");
     const stopOthers = async (): Promise<void> => {
-      await hosts.docker.run("docker compose run -d --rm --name weir-e2e-quick reports");
+      await hosts.docker.run(
+        "docker run -d --rm --name weir-e2e-quick --network weir-mesh --stop-signal CONT --stop-timeout 60 -l weir.mesh/service=reports -l weir.mesh/port=8080 weir-e2e:0 serve reports",
+      );
       await waitForInstances(
         hosts,
         "reports",
@@ -99,7 +101,7 @@ export const GUARANTEES_UNDER_LOAD: Readonly<Record<string, Guarantee>> = {
       "docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' weir-e2e-db-1",
     );
     assert.match(await hosts.docker.run(`node application.mjs greet ${address}:5432`), /"db"/);
-    assert.match((await call(hosts, `greet ${address}:5432`)).error ?? "", /aborted/);
+    assert.match((await call(hosts, `greet ${address}:5432`)).error ?? "", /ECONNREFUSED/);
   },
 
   async "two TCP services use port 5432 while the host publishes it"(hosts) {

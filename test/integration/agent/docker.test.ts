@@ -250,6 +250,41 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     await waitUntil(() => expect(old.signals).toEqual([SIGTERM]));
   });
 
+  test("accepts a new token with another first service, and is not ready before it reaches a control plane [full]", async () => {
+    const { agent, cluster, startAgent, web, run, call } = await aDockerHost();
+    await agent.stop();
+    const join = await cluster.token("service", ["default/billing", "default/web"]);
+    const joined = await startAgent({ join });
+    await run("a", 3, { labels: { service: "billing" } });
+    await answers(() => call(web, "billing.weir"), `200 a ${AS_WEB}`);
+    await waitUntil(() => expect(joined.whyNotReady()).toEqual([]));
+    await joined.stop();
+    await cluster.stop();
+    expect((await startAgent({ join })).whyNotReady().join()).toContain(
+      "no control plane has accepted",
+    );
+  });
+
+  test("drains a caller before the service that it calls when the agent stops", async () => {
+    const { agent, web, run, call, lists } = await aDockerHost();
+    const arrived = Promise.withResolvers<ServerResponse>();
+    await run("called", 3, { labels: { service: "staging/orders" } });
+    const caller = await run("caller", 4, {
+      listener: ({ method }, response) =>
+        method === "POST" ? arrived.resolve(response) : response.end(),
+    });
+    const expected = "200 called spiffe://weir/ns/default/svc/orders";
+    await answers(() => call(caller, "orders.staging.weir"), expected);
+    await lists("caller healthy");
+    const inFlight = call(web);
+    const response = await arrived.promise;
+    const stopped = agent.stop();
+    await lists("caller draining");
+    response.end(await call(caller, "orders.staging.weir"));
+    expect(await inFlight).toBe(`200 ${expected}`);
+    await stopped;
+  });
+
   test("reports wrong labels and a lost engine to weir check, and keeps serving [full]", async () => {
     const { agent, cluster, engine, config, web, run, call, lists } = await aDockerHost();
     await run("typo", 4, { labels: { protocl: "grpc" } });

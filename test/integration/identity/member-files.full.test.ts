@@ -115,3 +115,23 @@ test("with --require-ca, a server without a CA does not start", async () => {
   const emptied = startReplicaIn(join(cluster.folder, "empty"), { requireCa: true });
   await expect(emptied).rejects.toThrow("--state-dir holds no CA");
 });
+
+test("a member that may change its services uses its new token once the control plane is back", async () => {
+  const cluster = await startSecureCluster();
+  const folder = join(cluster.folder, "agent");
+  await cluster.joinWith(await cluster.token("service", WEB), folder);
+  const token = await cluster.token("service", ["default/billing", ...WEB]);
+  await cluster.stop();
+  const host = await loadIdentity({
+    ...cluster.deps,
+    folder,
+    join: token,
+    mayChangeServices: true,
+  });
+  await cluster.start();
+  await host.renew();
+  expect((await cluster.identityIn(folder)).svids().map(({ id }) => id)).toEqual([
+    "spiffe://weir/ns/default/svc/billing",
+    "spiffe://weir/ns/default/svc/web",
+  ]);
+});

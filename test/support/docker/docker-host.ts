@@ -28,9 +28,9 @@ export async function aDockerHost(nameServers: readonly string[] = []) {
     "staging/orders",
   ]);
   const flags = { docker: `${engine.prefix}.0.0/16`, join: token, admin: "127.0.0.1:0", stateDir };
-  const config = (fileText = ""): DockerConfig =>
+  const config = (fileText = "", changes: Partial<typeof flags> = {}): DockerConfig =>
     agentConfigFrom({
-      flags,
+      flags: { ...flags, ...changes },
       env: { DOCKER_HOST: `unix://${engine.socketPath}` },
       fileText,
     }) as DockerConfig;
@@ -38,8 +38,8 @@ export async function aDockerHost(nameServers: readonly string[] = []) {
   const networkTool = vi.fn<NetworkTool>(async (_, [verb], script) => {
     rules = verb === "delete" ? "" : (script ?? rules);
   });
-  const startAgent = async () => {
-    const agent = await runDockerAgent(config(), "test", { networkTool, nameServers });
+  const startAgent = async (changes: Partial<typeof flags> = {}) => {
+    const agent = await runDockerAgent(config("", changes), "test", { networkTool, nameServers });
     onTestFinished(() => agent.stop());
     return agent;
   };

@@ -2,6 +2,7 @@ import type { Port } from "../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { DockerProblem } from "../../../shared/core/status-report.ts";
 import type { Container, SentSignal } from "./core/container.ts";
+import { groupCallersFirst } from "./core/stop-order.ts";
 import { isContainerAddress } from "./core/subnet.ts";
 import { type ContainerDependencies, ManagedContainer } from "./managed-container.ts";
 
@@ -118,9 +119,32 @@ export class Containers {
     const isTcp = ({ membership }: ManagedContainer): boolean =>
       membership?.local?.instance.ports.some(({ protocol }) => protocol === "tcp") === true;
     // Databases and brokers leave last, because the requests that are being drained still need them.
-    await Promise.all(
-      all.filter((one) => !isTcp(one)).map((one) => one.leave(this.#deps.config().drainDeadline)),
-    );
+    await this.#leaveCallersFirst(all.filter((one) => !isTcp(one)));
     await Promise.all(all.filter(isTcp).map((one) => one.leave(TCP_SHUTDOWN_DRAIN_MS)));
+  }
+
+  /** A request that is being drained may call other local services, so those services must still be registered. */
+  async #leaveCallersFirst(leaving: readonly ManagedContainer[]): Promise<void> {
+    const { clock, config, proxies } = this.#deps;
+    const byService = Map.groupBy(leaving, ({ membership }) => membership?.service);
+    const groups = groupCallersFirst(
+      new Map(
+        Array.from(byService.keys(), (service) => [
+          service,
+          service ? proxies.calledBy(service).map(({ key }) => key) : [],
+        ]),
+      ),
+    );
+    const { drainDeadline } = config();
+    const endMs = clock.nowMs() + drainDeadline;
+    // Each group has a reserved share of the deadline, which a stream in an earlier group cannot use up.
+    const reservedMs = drainDeadline / (2 * groups.length);
+    for (const [i, group] of groups.entries()) {
+      const leftMs = endMs - clock.nowMs() - (groups.length - 1 - i) * reservedMs;
+      const drainMs = Math.round(Math.max(reservedMs, leftMs));
+      await Promise.all(
+        group.flatMap((service) => byService.get(service) ?? []).map((one) => one.leave(drainMs)),
+      );
+    }
   }
 }

@@ -49,6 +49,7 @@ test.each<[Container["labels"], Partial<Container>, RegExp]>([
   [{ instance: "{" }, {}, /instance is invalid/],
   [{ instance: "inbound: none" }, {}, /inbound/],
   [{ instance: "probe: { none: true }" }, {}, /probe/],
+  [{}, { isOnBridge: false, sharesBridgeAddress: true }, /container that network_mode names/],
   [{}, { isOnBridge: false }, /network weir-mesh/],
   [{}, { imageLabels: { service: "orders" } }, /the image has the same label/],
   [{}, { imageLabels: undefined }, /recreate the container/],

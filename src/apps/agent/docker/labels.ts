@@ -80,6 +80,11 @@ export function readMembership(
       "service",
       `is ${quoteUntrusted(name)}; write NAME or NAMESPACE/NAME with lower-case letters, digits and hyphens`,
     );
+  if (container.sharesBridgeAddress)
+    throw labelError(
+      "service",
+      "cannot be used in another container's network namespace; move the labels to the container that network_mode names",
+    );
   if (!container.isOnBridge)
     throw labelError(
       "service",

@@ -59,7 +59,9 @@ async function startDockerAgent(
   const engine = new DockerEngine(first.engineSocket);
   cleanup.defer(() => engine.close());
   await cleanup.waitFor(engine.negotiate().then(() => engine.ensureNetwork(first.docker)));
-  const runtime = await openRuntime(first, version, { address: first.admin }, cleanup);
+  // Labels select each container's identity, so the first service of the host's token has no special meaning.
+  const joining = { ...first, mayChangeServices: true };
+  const runtime = await openRuntime(joining, version, { address: first.admin }, cleanup);
   const { log, security, changes } = runtime;
   const unused = commandOnlySettings(first);
   if (unused.length > 0) log.warn({ unused }, "these settings apply only to a command");
@@ -72,7 +74,11 @@ async function startDockerAgent(
     options,
     cleanup,
   );
-  const whyNotReady = (): string[] => [...hostProblems(), ...host.proxy.whyNotReady()];
+  const whyNotReady = (): string[] => [
+    ...hostProblems(),
+    ...whyNeverConnected(host),
+    ...host.proxy.whyNotReady(),
+  ];
   const pages = machinePages({
     version,
     config: () => current.sources,
@@ -213,6 +219,13 @@ async function serveContainers(
   await cleanup.waitFor(follower.start().then(read.resolve));
   await registrations.endFormer(containers.instanceKeys());
   return { host, proxies, containers, hostProblems };
+}
+
+/** Without a control plane, no container can be registered. A later outage leaves the registered containers working. */
+function whyNeverConnected({ proxy: { plane } }: ApplicationProxy): string[] {
+  const { isConnected, problem } = plane.connection;
+  if (isConnected || plane.lastHeardAtMs !== undefined) return [];
+  return [`no control plane has accepted the agent yet${problem ? `: ${problem}` : ""}`];
 }
 
 function hostConfig(config: DockerConfig): ApplicationConfig {

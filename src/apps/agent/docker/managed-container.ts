@@ -7,7 +7,11 @@ import type { Clock } from "../../../shared/timing/clock.ts";
 import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 import type { DockerConfig } from "./config.ts";
 import { type Container, type ContainerStop, findStop, type SentSignal } from "./core/container.ts";
-import { memberWarnings, spoofingWarnings } from "./core/container-warnings.ts";
+import {
+  memberWarnings,
+  missingLabelWarnings,
+  spoofingWarnings,
+} from "./core/container-warnings.ts";
 import { isContainerAddress } from "./core/subnet.ts";
 import type { DockerEngine } from "./io/engine.ts";
 import { type Membership, readMembership } from "./labels.ts";
@@ -188,6 +192,7 @@ export class ManagedContainer {
       container.address === "" && !container.sharesBridgeAddress
         ? []
         : [
+            ...missingLabelWarnings(container),
             ...spoofingWarnings(container),
             ...(membership
               ? memberWarnings(container, membership.local?.instance.ports ?? [], {

@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import type { LeaseIdentifier } from "../../../client/attach-source.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import { ProxyListener } from "../../../proxy/relay/proxy-listener.ts";
+import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
@@ -142,6 +143,14 @@ export class ServiceProxies {
 
   get all(): ServiceProxy[] {
     return [...this.#proxies.values()];
+  }
+
+  /** Returns the services that the containers of a service have called. */
+  calledBy(service: ServiceKey): UpstreamService[] {
+    const table = this.#proxies.get(service)?.running?.application.proxy.plane.table;
+    return [...(table?.upstreams() ?? [])].filter(
+      ({ stats, heldCount }) => stats.begun + heldCount > 0,
+    );
   }
 
   /** Returns a service's running proxy. @throws MeshError */

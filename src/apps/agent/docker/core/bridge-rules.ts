@@ -54,6 +54,10 @@ export function bridgeRules(
       `ip daddr ${serviceRange} meta l4proto tcp reject with tcp reset`,
       `ip daddr ${serviceRange} meta l4proto udp reject`,
     ]),
+    // Docker drops packets between the bridge's containers, so a client with a container's own address would hang.
+    ...nftChain("direct", "filter hook forward priority -10", [
+      `iifname "${BRIDGE_NAME}" oifname "${BRIDGE_NAME}" meta l4proto tcp reject with tcp reset`,
+    ]),
     "}\n",
   ].join("\n");
 }

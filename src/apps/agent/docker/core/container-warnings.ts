@@ -1,6 +1,15 @@
 import { MESH_DOMAIN } from "../../../../routing/core/match.ts";
 import type { Port } from "../../../../shared/core/instance.ts";
-import { type Container, SIGNAL } from "./container.ts";
+import { type Container, LABEL_PREFIX, SIGNAL } from "./container.ts";
+import { NETWORK_NAME } from "./subnet.ts";
+
+/** Finds labels that the agent never sees, such as those with a misspelt prefix or under Compose's `deploy`. */
+export function missingLabelWarnings({ isOnBridge, labels }: Container): string[] {
+  if (!isOnBridge || Object.keys(labels).length > 0) return [];
+  return [
+    `it has no label ${LABEL_PREFIX}service, so it can neither make nor receive calls on ${NETWORK_NAME}; add the label, or remove the network`,
+  ];
+}
 
 /** Returns a warning if a container on the bridge can forge the source addresses by which the agent identifies callers. */
 export function spoofingWarnings({

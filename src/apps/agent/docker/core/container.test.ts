@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { aContainer } from "../../../../../test/support/docker/recorded-container.ts";
 import { type Container, findStop } from "./container.ts";
-import { memberWarnings, spoofingWarnings } from "./container-warnings.ts";
+import { memberWarnings, missingLabelWarnings, spoofingWarnings } from "./container-warnings.ts";
 
 test.each<[string, Partial<Container>, number[], number | "none" | "no stop"]>([
   ["SIGCONT is followed by the image's signal", { imageStopSignal: 3 }, [18], 3],
@@ -52,4 +52,12 @@ test.each<[Partial<Container>, RegExp]>([
     isSecured: true,
   });
   expect([...spoofingWarnings(container), ...ofMember].join()).toMatch(expected);
+});
+
+test.each<[Partial<Container>, RegExp]>([
+  [{ labels: {} }, /no label weir.mesh\/service/],
+  [{ labels: { service: "web" } }, /^$/],
+  [{ labels: {}, isOnBridge: false, sharesBridgeAddress: true }, /^$/],
+])("the warning about missing labels for %j matches %s", (changes, expected) => {
+  expect(missingLabelWarnings(aContainer(changes)).join()).toMatch(expected);
 });
