@@ -1,4 +1,5 @@
 import { formatDuration } from "../shared/core/duration-text.ts";
+import { isMirrorAgentId } from "../shared/core/mirror-agent-id.ts";
 import type { AgentFacts, MeshFacts } from "./facts.ts";
 import { instancesOfPods, kubectlCommandFor } from "./pods.ts";
 import {
@@ -110,7 +111,8 @@ export const FLEET_RULES: readonly DiagnosisRule[] = [
     find: ofAgents((agents) => {
       const peers = new Map<string, string[]>();
       for (const { id, peer, isDataPlane, state, xdsClusters } of agents) {
-        if (!isDataPlane || state === "disconnected" || xdsClusters) continue;
+        if (!isDataPlane || state === "disconnected" || xdsClusters || isMirrorAgentId(id))
+          continue;
         peers.set(id, [...(peers.get(id) ?? []), peer]);
       }
       return [...peers]

@@ -1,5 +1,7 @@
 /** Valid messages of other registries, which the fuzzer mutates. */
 
+import { RECORDED_ENTRIES } from "../support/third-party/recorded-entries.ts";
+
 const CHECK = {
   HTTP: "http://127.0.0.1:1/health",
   Header: { a: ["b"] },
@@ -81,6 +83,10 @@ export const SAMPLE_NACOS_REQUESTS = Object.entries({
 export const SAMPLE_STORE_ENTRIES = {
   "grpc-go": { Op: 0, Addr: "127.0.0.1:80", Metadata: { team: "shop" } },
   curator: { name: "orders", id: "a", address: "127.0.0.1", port: 80, payload: { team: "shop" } },
+  "go-zero": "127.0.0.1:80",
+  kratos: JSON.parse(RECORDED_ENTRIES.kratos.value),
+  spring: JSON.parse(RECORDED_ENTRIES.spring.value),
+  dubbo: JSON.parse(RECORDED_ENTRIES.dubbo.value),
   serverset: { serviceEndpoint: { host: "127.0.0.1", port: 80 }, status: "ALIVE" },
   consul: { ...SAMPLE_CONSUL_SERVICE, Checks: ["ttl"] },
   eureka: SAMPLE_EUREKA_INSTANCE,

@@ -12,6 +12,7 @@ import {
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
+import { clientCacheOption } from "./mirror.ts";
 import { printJson } from "./output.ts";
 import { addLogFlags } from "./programs/program-flags.ts";
 import { type ProgramLoader, runProgram } from "./programs/programs.ts";
@@ -22,6 +23,7 @@ interface MigrateOptions extends ConnectionOptions {
   readonly from: string;
   readonly run?: boolean;
   readonly remove?: boolean;
+  readonly clientCache?: number;
   readonly fromCa?: string;
   readonly fromCert?: string;
   readonly fromKey?: string;
@@ -86,6 +88,7 @@ function withMigrationFlags(command: Command, kind: Kind): Command {
     )
     .option("--run", "sync services between the two registries in both directions until Ctrl-C")
     .option("--remove", "remove the copied instances from both registries, then exit")
+    .addOption(clientCacheOption(kind === "eureka" ? "62s" : "2s"))
     .option("--from-ca <file>", "CA certificate for verifying the registry at --from (PEM)")
     .option("--from-cert <file>", "client certificate for the registry at --from")
     .option("--from-key <file>", "private key for --from-cert");
@@ -120,6 +123,7 @@ function configOf(
     },
     namespace: namespaceOf(context, options) ?? DEFAULT_NAMESPACE,
     services,
+    clientCacheMs: options.clientCache,
     isRemoval: remove === true,
     logFormat,
   };

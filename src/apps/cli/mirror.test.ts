@@ -34,7 +34,19 @@ test("`weir mirror` trusts the system CAs for https, unless --to-ca is given", a
   expect(cli.mirrored?.store.tls.ca).toBe("ca.pem");
 });
 
+test("`weir mirror` tells a given format from the default, and reads --client-cache", async () => {
+  await cli.run("mirror zookeeper orders=/shop");
+  expect(cli.mirrored).toMatchObject({ isFormatGiven: false, clientCacheMs: undefined });
+  await cli.run("mirror etcd --format kratos --client-cache 5s orders=shop");
+  expect(cli.mirrored).toMatchObject({
+    format: { name: "kratos" },
+    isFormatGiven: true,
+    clientCacheMs: 5_000,
+  });
+});
+
 test.each([
+  ["mirror etcd --client-cache 5 orders=shop", "with its unit"],
   ["mirror etcd orders", "write SERVICE=FOLDER"],
   ["mirror etcd orders=/", "write SERVICE=FOLDER"],
   ["mirror etcd Orders=shop", "use a-z, 0-9 and -"],

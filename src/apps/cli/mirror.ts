@@ -11,6 +11,7 @@ import {
   parseServiceArgument,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
+import { parseDeadline } from "./drain.ts";
 import { UsageError } from "./exit-code.ts";
 import { addLogFlags } from "./programs/program-flags.ts";
 import { type ProgramLoader, runProgram } from "./programs/programs.ts";
@@ -22,6 +23,7 @@ interface MirrorOptions extends ConnectionOptions {
   readonly name?: string;
   readonly remove?: boolean;
   readonly format?: EntryFormatName;
+  readonly clientCache?: number;
   readonly toCa?: string;
   readonly toCert?: string;
   readonly toKey?: string;
@@ -42,15 +44,25 @@ export function defineMirror(
   verdict: CommandExitStatus,
   programs: ProgramLoader,
 ): void {
-  const run = (kind: StoreConfig["kind"]) => (pairs: readonly string[], options: MirrorOptions) =>
-    runProgram(context, verdict, async () =>
-      programs.mirror(configOf(context, kind, pairs, options)),
-    );
+  const run =
+    (kind: StoreConfig["kind"]) =>
+    (pairs: readonly string[], options: MirrorOptions, command: Command) =>
+      runProgram(context, verdict, async () =>
+        programs.mirror(
+          configOf(context, kind, pairs, options, command.getOptionValueSource("format") === "cli"),
+        ),
+      );
   withMirrorFlags(mirror.command("etcd"), "127.0.0.1:2379")
-    .description("sync services with etcd, in the key format of the etcd resolver for grpc-go")
+    .description("sync services with etcd, in the format of grpc-go, go-zero or Kratos")
     .argument(
       "<service=prefix...>",
       "service and its etcd key prefix; orders=shop maps the keys under shop/ to instances of the service orders",
+    )
+    .addOption(
+      new Option(
+        "--format <name>",
+        "format of the etcd entries (default: the format of the existing entries, or else grpc-go)",
+      ).choices(["grpc-go", "go-zero", "kratos"]),
     )
     .option(
       "--to-ca <file>",
@@ -67,7 +79,7 @@ export function defineMirror(
     .action(run("etcd"));
   withMirrorFlags(mirror.command("zookeeper"), "127.0.0.1:2181")
     .description(
-      "sync services with ZooKeeper, in the format of Apache Curator or Finagle serversets",
+      "sync services with ZooKeeper, in the format of Apache Curator, Spring Cloud, Dubbo or Finagle serversets",
     )
     .argument(
       "<service=path...>",
@@ -76,9 +88,9 @@ export function defineMirror(
     .addOption(
       new Option(
         "--format <name>",
-        "format of the ZooKeeper nodes: curator for Apache Curator, serverset for Finagle",
+        "format of the ZooKeeper nodes; curator also recognises existing spring and dubbo nodes, and serverset is for Finagle",
       )
-        .choices(["curator", "serverset"])
+        .choices(["curator", "spring", "dubbo", "serverset"])
         .default("curator"),
     )
     .action(run("zookeeper"));
@@ -102,7 +114,15 @@ function withMirrorFlags(command: Command, address: string): Command {
       "name that distinguishes this mirror from the mirrors of other meshes or registries",
       parseName,
     )
+    .addOption(clientCacheOption("37s for Spring Cloud, 7s for Dubbo, otherwise 2s"))
     .option("--remove", "remove the mirrored entries from both registries, then exit");
+}
+
+export function clientCacheOption(defaults: string): Option {
+  return new Option(
+    "--client-cache <duration>",
+    `time for which clients of the external registry may still use a removed instance; a drain waits this long (default: ${defaults})`,
+  ).argParser(parseDeadline);
 }
 
 function configOf(
@@ -110,6 +130,7 @@ function configOf(
   kind: StoreConfig["kind"],
   pairs: readonly string[],
   options: MirrorOptions,
+  isFormatGiven: boolean,
 ): MirrorConfig {
   const { to, only, name, remove, format, logFormat = "auto" } = options;
   return {
@@ -118,6 +139,8 @@ function configOf(
     store: { kind, servers: to.servers, tls: tlsOf(options), user: userOf(options) },
     pairs: pairs.map((text) => pairOf(context, kind, options, text)),
     format: ENTRY_FORMATS[format ?? "grpc-go"],
+    isFormatGiven,
+    clientCacheMs: options.clientCache,
     direction: only ?? "both",
     isRemoval: remove === true,
     registry: name ?? kind,

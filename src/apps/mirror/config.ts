@@ -25,6 +25,10 @@ export interface MirrorSettings {
   readonly servers: readonly string[];
   readonly pairs: readonly MirroredPair[];
   readonly format: EntryFormat;
+  /** Whether the user chose `format`. Otherwise it is only the default for an empty folder. */
+  readonly isFormatGiven: boolean;
+  /** How long clients may use a removed entry; `undefined` for the format's default. */
+  readonly clientCacheMs: number | undefined;
   readonly direction: MirrorDirection;
   /** If set, the mirror only removes the entries and instances that mirrors created. */
   readonly isRemoval: boolean;
@@ -68,6 +72,8 @@ export interface MigrationConfig {
   readonly namespace: string;
   /** The services to migrate, by their name in either registry; empty for all services. */
   readonly services: readonly string[];
+  /** How long clients may use a removed entry; `undefined` for the registry's default. */
+  readonly clientCacheMs: number | undefined;
   /** If set, the migration only removes the entries and instances that migrations created. */
   readonly isRemoval: boolean;
   readonly logFormat: LogFormat;

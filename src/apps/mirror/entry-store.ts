@@ -5,12 +5,21 @@ export interface StoreFolder {
   readonly path: string;
   /** The name prefix of the entries that mirrors write to this folder. */
   readonly mark: string;
+  /** Whether the mirror adds no entries, so that the session must not create anything for them. */
+  readonly isNeverFilled?: boolean;
 }
+
+/** How often a session tries again to read a forbidden folder or entry. No watch reports a change of permissions. */
+export const FORBIDDEN_RETRY_MS = 5_000;
 
 /** Receives the events of one session, in order. */
 export interface StoreListener {
   /** Called with all entries of a folder, initially and after each change. */
   listed(folder: StoreFolder, entries: StoredEntries): void;
+  /** Called, possibly repeatedly, instead of `listed` while the registry refuses to list a folder. */
+  refused?(folder: StoreFolder, problem: string): void;
+  /** Reports a problem with a path that does not prevent the listing. */
+  warned?(path: string, problem: string): void;
   /** The final callback when the session fails. Not called after `close`. */
   ended(problem: string): void;
 }

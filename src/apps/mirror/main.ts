@@ -18,10 +18,12 @@ export type { MigrationPlan };
 export async function runMirror(config: MirrorConfig, softwareVersion: string): Promise<Mirror> {
   const log = logOf(config);
   const store = await openStore(config.store, log);
-  const mirror = new Mirror(config, {
-    ...createClientDependencies(config.access, softwareVersion, log),
-    store,
-  });
+  const dependencies = { ...createClientDependencies(config.access, softwareVersion, log), store };
+  const pairs = config.pairs.map(
+    ({ namespace, service, path }) => `${namespace}/${service}=${path}`,
+  );
+  const task = [config.store.kind, config.registry, ...pairs.sort()].join(" ");
+  const mirror = new Mirror(config, dependencies, task);
   mirror.start();
   return mirror;
 }

@@ -56,7 +56,7 @@ export class Migration {
     this.#api = withFailover(config.servers.map(deps.openApi));
   }
 
-  /** @throws MeshError if either registry is unreachable */
+  /** @throws MeshError if a registry is unreachable; a removal needs only the source registry */
   async start(): Promise<void> {
     await this.#poll();
     if (this.#config.isRemoval) return;
@@ -64,9 +64,9 @@ export class Migration {
     this.#tellProgress();
   }
 
-  /** Resolves when everything that migrations wrote has been removed. */
-  async removed(): Promise<void> {
-    await Promise.all(this.#mirrors.map((mirror) => mirror.removed()));
+  /** Waits until everything that migrations wrote is removed. @returns false if the source registry refused a part */
+  async removed(): Promise<boolean> {
+    return (await Promise.all(this.#mirrors.map((mirror) => mirror.removed()))).every(Boolean);
   }
 
   /** Stops the migration without removing any mirrored entries. */
@@ -79,13 +79,19 @@ export class Migration {
   }
 
   async #poll(): Promise<void> {
-    const { pairs, left } = await pairsNow(this.#config, this.#deps, this.#api, this.#pairs);
+    const { isRemoval, from, namespace } = this.#config;
+    const api = isRemoval && !(await isReachable(this.#api)) ? undefined : this.#api;
+    const { pairs, left } = await pairsNow(this.#config, this.#deps, api, this.#pairs);
     if (this.#isStopped) return;
     if (pairs.length > this.#pairs.length) {
       for (const [service, why] of left)
         this.#deps.log.warn({ service, why }, "a service cannot come along");
       this.#pairs = pairs;
-      const mirror = new Mirror(taskOf(this.#config, pairs), this.#deps);
+      const mirror = new Mirror(
+        taskOf(this.#config, pairs),
+        this.#deps,
+        `${from.kind} ${namespace}`,
+      );
       mirror.start();
       this.#mirrors = [...this.#mirrors, mirror];
     } else {
@@ -126,7 +132,7 @@ export async function planMigration(
 ): Promise<MigrationPlan> {
   const api = withFailover(config.servers.map(openApi));
   try {
-    const isWeirKnown = await api.admin.getStatus({}).then(() => true, falseIfUnreachable);
+    const isWeirKnown = await isReachable(api);
     const { pairs, left } = await pairsNow(config, { store }, isWeirKnown ? api : undefined);
     const mirrored = mirroredServices(taskOf(config, pairs));
     const entries = await listOnce(store, mirrored);
@@ -180,8 +186,10 @@ async function instancesOf(
 }
 
 function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorSettings {
-  const { servers, namespace, from, isRemoval } = config;
+  const { servers, namespace, from, isRemoval, clientCacheMs } = config;
   return {
+    clientCacheMs,
+    isFormatGiven: true,
     servers,
     isRemoval,
     direction: "both",
@@ -207,6 +215,10 @@ function listOnce<Folder extends StoreFolder>(store: ListableRegistry, folders: 
       ended: (problem) => reject(new MeshError("UNREACHABLE", problem)),
     });
   });
+}
+
+function isReachable(api: ControlPlaneApi): Promise<boolean> {
+  return api.admin.getStatus({}).then(() => true, falseIfUnreachable);
 }
 
 /** Returns false for an UNREACHABLE error, and rethrows any other error, such as a rejected token. */

@@ -14,17 +14,25 @@ import { MeshError } from "../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
+import { DrainHolds, type ListingCheck } from "./core/drain-holds.ts";
+import { chooseFormat, type FormatChoice } from "./core/format-choice.ts";
+import { exportProblems, importProblems, type MirrorProblem } from "./core/mirror-problems.ts";
 import {
   entriesToExport,
   exportedEntries,
   importedEndpoints,
   instancesToImport,
+  listingCheck,
   type MirroredService,
   mirroredContentKey,
   type StoredEntries,
 } from "./core/mirrored-service.ts";
 import { type ServiceMigrationProgress, serviceMigrationProgress } from "./core/service-move.ts";
+import type { EntryFormat } from "./core/stored-instance.ts";
 import type { StoreSession } from "./entry-store.ts";
+
+/** How long a finished or failed write may take to appear in the listing. */
+const WRITE_VISIBLE_MS = 5_000;
 
 /** `to` copies Weir's instances to the external registry, `from` imports into Weir, and `both` does both. */
 export type MirrorDirection = "to" | "from" | "both";
@@ -41,6 +49,10 @@ export interface ServiceMirrorOptions {
   /** If set, the mirror only removes the entries and instances that mirrors created. */
   readonly isRemoval: boolean;
   readonly registries: RegistryConnections;
+  /** How long clients may use a removed entry; `undefined` for the format's default. */
+  readonly clientCacheMs: number | undefined;
+  /** Called with the endpoints that `holds` has newly held or released. */
+  readonly onHolds: (endpoints: readonly Endpoint[]) => void;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -48,6 +60,7 @@ export interface ServiceMirrorOptions {
 /** Synchronizes one Weir service with one folder of an external registry. */
 export class ServiceMirror {
   readonly mirrored: MirroredService;
+  readonly holds = new DrainHolds();
   readonly #options: ServiceMirrorOptions;
   readonly #toStore: MirrorRunner;
   readonly #toWeir: MirrorRunner;
@@ -57,6 +70,14 @@ export class ServiceMirror {
   #isCurrent = false;
   #instances: ReadonlyMap<string, Instance> = new Map();
   #values: DesiredEntries = new Map();
+  /** The last format that a flag or an entry supported. */
+  #format: EntryFormat | undefined;
+  #isListed: ListingCheck | undefined;
+  /** The writes that the listing does not show yet, by entry name, with the time until which they may appear. */
+  readonly #unseenWrites = new Map<string, number>();
+  /** Why the external registry refuses to list the folder. */
+  #refusal: string | undefined;
+  #warnings: ReadonlySet<string> = new Set();
 
   constructor(options: ServiceMirrorOptions) {
     const { mirrored, isRemoval, clock, log } = options;
@@ -67,9 +88,13 @@ export class ServiceMirror {
     this.#toStore = new MirrorRunner(
       {
         name: `${registry} ${path}`,
-        present: () => this.#inReach(exportedEntries(mirrored, this.#entries ?? new Map())),
-        write: (name) => this.#store.put(mirrored, name, this.#values.get(name) ?? ""),
-        remove: (name) => this.#store.remove(mirrored, name),
+        present: () => {
+          const present = exportedEntries(mirrored, this.#entries ?? new Map());
+          // A removal depends only on the registry that it removes from.
+          return isRemoval && this.#isCurrent ? present : this.#inReach(present);
+        },
+        write: (name) => this.#put(name),
+        remove: async (name) => this.#store.remove(mirrored, name),
       },
       newMirror(),
       clock,
@@ -78,7 +103,10 @@ export class ServiceMirror {
     this.#toWeir = new MirrorRunner(
       {
         name: serviceKey(namespace, service),
-        present: () => this.#inReach(contents(this.#mirroredEndpoints())),
+        present: () => {
+          const present = contents(this.#mirroredEndpoints());
+          return isRemoval && options.registries.weir() ? present : this.#inReach(present);
+        },
         write: (name) => this.#register(name),
         remove: (name) => this.#deregister(name),
       },
@@ -102,6 +130,10 @@ export class ServiceMirror {
     if (!isGapless) this.#toStore.retry();
     this.#entries = entries;
     this.#isCurrent = true;
+    this.#isListed = undefined;
+    this.#refusal = undefined;
+    for (const name of this.#unseenWrites.keys())
+      if (entries.has(name)) this.#unseenWrites.delete(name);
     this.#compare(isGapless);
   }
 
@@ -117,12 +149,36 @@ export class ServiceMirror {
     this.#isCurrent = false;
   }
 
-  /** Whether neither registry lists anything that mirrors wrote. */
-  get isGone(): boolean {
-    const { direction } = this.#options;
-    const inStore = this.#entries && exportedEntries(this.mirrored, this.#entries).size;
-    const inWeir = this.#endpoints && this.#mirroredEndpoints().size;
-    return (direction === "from" || inStore === 0) && (direction === "to" || inWeir === 0);
+  folderRefused(problem: string): void {
+    this.storeLost();
+    if (problem === this.#refusal) return;
+    this.#refusal = problem;
+    const { registry, path } = this.mirrored;
+    this.#options.log.warn(
+      { registry, path, problem },
+      "cannot list this path; its service is not mirrored, and its drains are not safe",
+    );
+  }
+
+  /** Whether the external registry lists nothing that a removal has to remove. */
+  get isGoneFromStore(): boolean {
+    const count = this.#entries && exportedEntries(this.mirrored, this.#entries).size;
+    return this.#options.direction === "from" || count === 0;
+  }
+
+  /** Whether Weir lists nothing that a removal has to remove. */
+  get isGoneFromWeir(): boolean {
+    const count = this.#endpoints && this.#mirroredEndpoints().size;
+    return this.#options.direction === "to" || count === 0;
+  }
+
+  /** Whether the external registry refuses to list the folder, or to change each of the mirror's entries. */
+  get isRefused(): boolean {
+    if (this.#refusal !== undefined) return true;
+    const names = [...exportedEntries(this.mirrored, this.#entries ?? new Map()).keys()];
+    return (
+      this.#isCurrent && names.length > 0 && names.every((name) => this.#toStore.problems.has(name))
+    );
   }
 
   /** The service's migration progress; `undefined` until both registries have listed the service. */
@@ -135,6 +191,7 @@ export class ServiceMirror {
     const { direction } = this.#options;
     if (direction !== "from") void this.#toStore.work();
     if (direction !== "to") void this.#toWeir.work();
+    if (!this.#options.isRemoval) this.#updateHolds();
   }
 
   /**
@@ -154,14 +211,75 @@ export class ServiceMirror {
 
   #compare(isGapless: boolean): void {
     const [endpoints, entries] = [this.#endpoints, this.#entries];
-    if (endpoints === undefined || entries === undefined) return;
-    if (!this.#options.isRemoval) {
-      this.#values = entriesToExport(this.mirrored, endpoints, entries);
+    if (endpoints !== undefined && entries !== undefined && !this.#options.isRemoval) {
+      const { mirrored, direction } = this.#options;
+      const choice = this.#chooseFormat(entries);
+      this.#warn([
+        ...(direction === "to" ? [] : importProblems(mirrored, entries)),
+        ...(direction === "from" ? [] : exportProblems(mirrored, choice, endpoints)),
+      ]);
+      const { format } = choice;
+      // A refusal also withdraws earlier entries, because the consumers may be unable to read them.
+      this.#values =
+        format === undefined
+          ? new Map([...exportedEntries(mirrored, entries).keys()].map((name) => [name, undefined]))
+          : entriesToExport({ ...mirrored, format }, endpoints, entries);
       this.#toStore.list(this.#values, true);
       this.#instances = instancesToImport(this.mirrored, endpoints, entries);
       this.#toWeir.list(contents(this.#instances), isGapless);
     }
     this.work();
+  }
+
+  #chooseFormat(entries: StoredEntries): FormatChoice {
+    const choice = chooseFormat(this.mirrored, entries, this.#format);
+    if (choice.format === undefined || choice.isAssumed || choice.format === this.#format)
+      return choice;
+    this.#format = choice.format;
+    const fields = {
+      path: this.mirrored.path,
+      format: choice.format.name,
+      clientCacheMs: this.#clientCacheMs,
+    };
+    if (!choice.format.isSoleFormat) this.#options.log.info(fields, "chose the entry format");
+    return choice;
+  }
+
+  get #clientCacheMs(): number {
+    return this.#options.clientCacheMs ?? (this.#format ?? this.mirrored.format).clientCacheMs;
+  }
+
+  /** Logs each problem once for as long as it lasts. */
+  #warn(problems: readonly MirrorProblem[]): void {
+    const current = new Map(problems.map((one) => [`${one.path} ${one.message}`, one]));
+    for (const [key, { path, message }] of current)
+      if (!this.#warnings.has(key))
+        this.#options.log.warn({ registry: this.mirrored.registry, path }, message);
+    this.#warnings = new Set(current.keys());
+  }
+
+  #updateHolds(): void {
+    const { mirrored, clock, onHolds } = this.#options;
+    const nowMs = clock.nowMs();
+    for (const [name, untilMs] of this.#unseenWrites)
+      if (untilMs <= nowMs) this.#unseenWrites.delete(name);
+    const isListed: ListingCheck = (endpoint) => {
+      if (!this.#isCurrent || this.#entries === undefined) return undefined;
+      this.#isListed ??= listingCheck(mirrored, this.#entries);
+      return this.#unseenWrites.has(`${mirrored.mark}${endpoint.id}`) || this.#isListed(endpoint);
+    };
+    if (this.#endpoints !== undefined)
+      onHolds(this.holds.update(this.#endpoints, isListed, this.#clientCacheMs, nowMs));
+  }
+
+  async #put(name: string): Promise<void> {
+    this.#unseenWrites.set(name, Number.POSITIVE_INFINITY);
+    try {
+      await this.#store.put(this.mirrored, name, this.#values.get(name) ?? "");
+    } finally {
+      if (this.#unseenWrites.has(name))
+        this.#unseenWrites.set(name, this.#options.clock.nowMs() + WRITE_VISIBLE_MS);
+    }
   }
 
   #mirroredEndpoints(): ReadonlyMap<string, Endpoint> {

@@ -3,13 +3,14 @@ import { ControlPlaneClient } from "../../client/control-plane-client.ts";
 import { EndpointCache } from "../../client/endpoint-cache.ts";
 import type { EndpointWatch } from "../../client/endpoint-watch.ts";
 import { WatchedReplica } from "../../client/watched-replica.ts";
-import { serviceKey } from "../../shared/core/names.ts";
+import { mirrorAgentId } from "../../shared/core/mirror-agent-id.ts";
+import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { pause } from "../../shared/timing/pause.ts";
 import { repeatEvery } from "../../shared/timing/repeat.ts";
 import type { MirrorSettings } from "./config.ts";
 import { type MirroredService, mirrorEntryPrefix } from "./core/mirrored-service.ts";
 import type { ServiceMigrationProgress } from "./core/service-move.ts";
-import type { ExternalRegistry } from "./entry-store.ts";
+import type { ExternalRegistry, StoreFolder } from "./entry-store.ts";
 import { ServiceMirror } from "./service-mirror.ts";
 import { RegistryReconnector } from "./store-link.ts";
 
@@ -17,6 +18,9 @@ import { RegistryReconnector } from "./store-link.ts";
 const CHECK_MS = 1_000;
 
 const REMOVED_CHECK_MS = 100;
+
+/** How long a removal waits for an unreachable control plane, or retries what the external registry refuses. */
+const REMOVAL_PATIENCE_MS = 5_000;
 
 /** The renewal interval, which is a fifth of a mirrored instance's lease. */
 const RENEW_MS = 60_000;
@@ -32,27 +36,50 @@ export class Mirror {
   readonly #watch: EndpointWatch;
   readonly #link: RegistryReconnector;
   readonly #replica: WatchedReplica;
+  readonly #isRemoval: boolean;
   #cancels: readonly (() => void)[] = [];
 
-  constructor(config: MirrorSettings, deps: MirrorDependencies) {
-    const { clock, random, log, store, newId } = deps;
+  /** @param task identifies the mirrors that can replace each other in a drain */
+  constructor(config: MirrorSettings, deps: MirrorDependencies, task: string) {
+    const { clock, random, log, store } = deps;
     this.#deps = deps;
     const registries = { weir: () => this.#replica.api, store: () => this.#link.session };
-    const { direction, isRemoval } = config;
+    const { direction, isRemoval, clientCacheMs } = config;
+    this.#isRemoval = isRemoval;
+    const keyOf = ({ namespace, service }: MirroredService) => serviceKey(namespace, service);
     this.#services = mirroredServices(config).map(
-      (mirrored) => new ServiceMirror({ mirrored, direction, isRemoval, registries, clock, log }),
+      (mirrored) =>
+        new ServiceMirror({
+          mirrored,
+          direction,
+          isRemoval,
+          clientCacheMs,
+          registries,
+          clock,
+          log,
+          onHolds: (endpoints) => this.#watch.reportRequests(keyOf(mirrored), endpoints),
+        }),
     );
-    const keyOf = ({ mirrored }: ServiceMirror) => serviceKey(mirrored.namespace, mirrored.service);
-    const services = new EndpointCache(this.#services.map(keyOf), ({ key, set, isComplete }) => {
+    const byKey = Map.groupBy(this.#services, ({ mirrored }) => keyOf(mirrored));
+    const mirrorsOf = (key: ServiceKey) => byKey.get(key) ?? [];
+    const mirrorOf = (folder: StoreFolder) =>
+      this.#services.find(({ mirrored }) => mirrored === folder);
+    const services = new EndpointCache([...byKey.keys()], ({ key, set, isComplete }) => {
       // An incomplete list may still lack existing instances.
       if (!isComplete) return;
-      for (const one of this.#services)
-        if (keyOf(one) === key) one.endpointsChanged(set.endpoints());
+      for (const one of mirrorsOf(key)) one.endpointsChanged(set.endpoints());
     });
     this.#watch = new ControlPlaneClient(config.servers, deps).watch(
-      { agentId: `mirror-${newId()}` },
+      // The run id is constant, so that the goodbye of a removal also ends the wait for a stopped mirror.
+      { agentId: mirrorAgentId(task), runId: "mirror", isDataPlane: !isRemoval },
       {
         services,
+        // The mirror stands in for the external registry's clients: each folder that holds an endpoint is one request.
+        requests: {
+          inFlightOf: (key, endpoint) =>
+            mirrorsOf(key).filter(({ holds }) => holds.isHeld(endpoint)).length,
+          retiredOf: (key) => mirrorsOf(key).flatMap(({ holds }) => holds.retired),
+        },
         onConnection: ({ isConnected }) => {
           if (isConnected) for (const service of this.#services) service.weirFound();
         },
@@ -63,8 +90,8 @@ export class Mirror {
       store,
       name: config.registry,
       folders: this.#services.map(({ mirrored }) => mirrored),
-      listed: (folder, entries) =>
-        this.#services.find(({ mirrored }) => mirrored === folder)?.entriesListed(entries),
+      listed: (folder, entries) => mirrorOf(folder)?.entriesListed(entries),
+      refused: (folder, problem) => mirrorOf(folder)?.folderRefused(problem),
       lost: () => {
         for (const one of this.#services) one.storeLost();
       },
@@ -89,17 +116,38 @@ export class Mirror {
     return moves.length === this.#services.length ? moves : undefined;
   }
 
-  /** Resolves when everything that mirrors wrote has been removed. */
-  async removed(): Promise<void> {
-    while (!this.#services.every(({ isGone }) => isGone))
-      await pause(this.#deps.clock, REMOVED_CHECK_MS);
+  /** Waits until everything that mirrors wrote is removed. @returns false if the external registry refused a part */
+  async removed(): Promise<boolean> {
+    const { clock, log } = this.#deps;
+    const patientUntilMs = clock.nowMs() + REMOVAL_PATIENCE_MS;
+    const isOver = (one: ServiceMirror): boolean => {
+      const isLate = clock.nowMs() >= patientUntilMs;
+      return (
+        (one.isGoneFromStore || (isLate && one.isRefused)) &&
+        (one.isGoneFromWeir || (isLate && !this.#watch.state.isConnected))
+      );
+    };
+    while (!this.#services.every(isOver)) await pause(clock, REMOVED_CHECK_MS);
+    if (!this.#services.every((one) => one.isGoneFromWeir))
+      log.warn(
+        {},
+        "the control plane is unreachable; imported instances stay in Weir until their leases expire",
+      );
+    const paths = this.#services
+      .filter((one) => !one.isGoneFromStore)
+      .map(({ mirrored }) => mirrored.path);
+    if (paths.length > 0)
+      log.error({ paths }, "could not remove the mirrored entries of these paths");
+    return paths.length === 0;
   }
 
   /** Stops without removing any mirrored entries, so that the next mirror can take over. */
   async stop(): Promise<void> {
     for (const cancel of this.#cancels) cancel();
     this.#link.stop();
-    await this.#watch.stop();
+    // A goodbye would let drains succeed at once, although the entries remain.
+    if (this.#isRemoval) await this.#watch.stop();
+    else this.#watch.abandon();
     this.#replica.close();
   }
 
@@ -115,9 +163,13 @@ export function mirroredServices({
   registry,
   mesh,
   format,
-}: MirrorSettings): MirroredService[] {
+  isFormatGiven,
+  direction,
+  isRemoval,
+}: MirrorSettings): (MirroredService & StoreFolder)[] {
+  const isNeverFilled = isRemoval || direction === "from";
   return pairs.map((pair) => {
     const mark = mirrorEntryPrefix(mesh, pair.namespace, pair.service, format.prefix);
-    return { ...pair, registry, mark, format };
+    return { ...pair, registry, mark, format, isFormatGiven, isNeverFilled };
   });
 }

@@ -16,6 +16,7 @@ export interface ReconnectorOptions {
   readonly name: string;
   readonly folders: readonly StoreFolder[];
   readonly listed: StoreListener["listed"];
+  readonly refused: (folder: StoreFolder, problem: string) => void;
   readonly lost: () => void;
   readonly clock: Clock;
   readonly random: Random;
@@ -42,7 +43,7 @@ export class RegistryReconnector {
   }
 
   start(): void {
-    const { store, folders, listed, log, name } = this.#options;
+    const { store, folders, listed, refused, log, name } = this.#options;
     this.#hasListed = false;
     this.#session = store.open(folders, {
       listed: (folder, entries) => {
@@ -51,6 +52,8 @@ export class RegistryReconnector {
         this.#backoff.reset();
         listed(folder, entries);
       },
+      refused,
+      warned: (path, problem) => log.warn({ registry: name, path }, problem),
       ended: (problem) => this.#ended(problem),
     });
   }

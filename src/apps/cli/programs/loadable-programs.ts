@@ -277,7 +277,10 @@ async function loadableMirror(
     const mirror = await runMirror(await withLoadedIdentity(config, withIdentity), version);
     const running = { lines: mirrorBanner(config), stop: () => mirror.stop() };
     if (!config.isRemoval) return running;
-    return { ...running, ended: mirror.removed().then(() => EXIT.ok) };
+    return {
+      ...running,
+      ended: mirror.removed().then((isDone) => (isDone ? EXIT.ok : EXIT.failed)),
+    };
   });
 }
 
@@ -290,7 +293,10 @@ async function loadableMigration(
     const migration = await runMigration(await withLoadedIdentity(config, withIdentity), version);
     const running = { lines: migrationBanner(config), stop: () => migration.stop() };
     if (!config.isRemoval) return running;
-    return { ...running, ended: migration.removed().then(() => EXIT.ok) };
+    return {
+      ...running,
+      ended: migration.removed().then((isDone) => (isDone ? EXIT.ok : EXIT.failed)),
+    };
   });
 }
 

@@ -1,6 +1,7 @@
 import {
   CONSUL_ID_KEY,
   CONSUL_NAME_KEY,
+  CONSUL_OVERFLOW_KEY,
   consulMetaFromMetadata,
   isReservedConsulKey,
   tagsFromMetadata,
@@ -9,7 +10,13 @@ import {
 import { consulNameToServiceName } from "../../../shared/core/consul-names.ts";
 import type { Metadata } from "../../../shared/core/instance.ts";
 import { jsonText } from "../../../shared/core/json-limits.ts";
-import { type EntryFormat, isObject, jsonObject, validHostPort } from "./stored-instance.ts";
+import {
+  type EntryFormat,
+  isObject,
+  jsonObject,
+  validHostPort,
+  WATCHING_CLIENT_MS,
+} from "./stored-instance.ts";
 
 /** The instance fields that Weir and Consul share, with Consul's field names. */
 interface ConsulFields {
@@ -43,6 +50,9 @@ export function serializeConsulInstance(fields: ConsulFields & Partial<ForeignFi
 
 /** Produces the same metadata as a registration through Weir's Consul API. */
 export const CONSUL_FORMAT: EntryFormat = {
+  name: "consul",
+  isSoleFormat: true,
+  clientCacheMs: WATCHING_CLIENT_MS,
   traffic: "http",
   prefix: "",
   read(value) {
@@ -62,6 +72,11 @@ export const CONSUL_FORMAT: EntryFormat = {
     const isDown = entry["IsCritical"] === true;
     return { ...place, metadata, isDown, checks: textsIn(entry["Checks"]) };
   },
+  // Only the control plane has the tags that overflow the metadata.
+  whyIncomplete: ({ metadata }) =>
+    metadata.has(CONSUL_OVERFLOW_KEY)
+      ? "the copy in Consul lacks this instance's tags, because they do not fit in its labels; point the clients that need the tags at Weir's Consul API"
+      : undefined,
   write({ host, port, metadata }, name) {
     const meta = Object.entries(consulMetaFromMetadata(metadata)).filter(
       ([key, value]) => META_KEY.test(key) && value.length <= MAX_META_CHARACTERS,

@@ -22,7 +22,7 @@ test.each<{ format: EntryFormatName; value: string; read: unknown }>([
   {
     format: "curator",
     value: '{"address":"a.local","port":null,"sslPort":8443}',
-    read: { host: "a.local", port: 8_443 },
+    read: { host: "a.local", port: 8_443, isTls: true },
   },
   { format: "curator", value: "null", read: undefined },
   {
@@ -34,7 +34,7 @@ test.each<{ format: EntryFormatName; value: string; read: unknown }>([
   {
     format: "serverset",
     value: '{"serviceEndpoint":{"host":"10.0.0.7","port":80},"status":"DEAD"}',
-    read: undefined,
+    read: { host: "10.0.0.7", port: 80, isDown: true },
   },
   { format: "serverset", value: "[]", read: undefined },
   {

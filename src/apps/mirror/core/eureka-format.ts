@@ -11,6 +11,7 @@ import {
   isObject,
   jsonObject,
   validHostPort,
+  WATCHING_CLIENT_MS,
 } from "./stored-instance.ts";
 
 /** The string fields of a Eureka instance that have no equivalent in Weir. */
@@ -38,6 +39,10 @@ export function serializeEurekaInstance(fields: Fields): string {
 
 /** Produces the same metadata as a registration through Weir's Eureka API. */
 export const EUREKA_FORMAT: EntryFormat = {
+  name: "eureka",
+  isSoleFormat: true,
+  // The server caches its responses for 30 s, and clients fetch them every 30 s.
+  clientCacheMs: 60_000 + WATCHING_CLIENT_MS,
   traffic: "http",
   prefix: "",
   read(value) {

@@ -10,22 +10,26 @@ import {
   type Port,
 } from "../../../shared/core/instance.ts";
 import { type InstanceId, isInstanceId, type RegistrationId } from "../../../shared/core/names.ts";
-import { MAX_LEASE_MS } from "../../../shared/core/validate-instance.ts";
+import { MAX_LEASE_MS, MAX_WEIGHT } from "../../../shared/core/validate-instance.ts";
+import { ENTRY_FORMATS, MIRROR_ENTRY_PREFIX, recognizeFormat } from "./entry-formats.ts";
 import {
   addressOf,
   type EntryFormat,
   type InstanceHostPort,
+  isTlsPort,
+  portNumbersOf,
+  SECURE_PORT,
   type StoredInstance,
 } from "./stored-instance.ts";
 
 /** The metadata key that marks an instance imported from an external registry. Its value names the source. */
 export const MIRRORED_FROM_KEY = "mirrored-from";
 
-/** The name prefix of entries that Weir wrote to an external registry. Mirrors never import such entries. */
-export const MIRROR_ENTRY_PREFIX = "weir:";
-
-/** The port name for an instance that accepts only TLS. Weir uses the same name for Eureka clients. */
-const SECURE_PORT = "https";
+/**
+ * The metadata key for an imported weight other than the default. An endpoint's own weight cannot show a change in the
+ * external registry, because operators and slow start adjust it.
+ */
+const MIRRORED_WEIGHT_KEY = "mirrored-weight";
 
 export interface MirroredService {
   readonly namespace: string;
@@ -37,6 +41,8 @@ export interface MirroredService {
   /** The name prefix of the entries written for this service; see `mirrorEntryPrefix`. */
   readonly mark: string;
   readonly format: EntryFormat;
+  /** Whether the user chose `format`. Otherwise it is only the default for an empty folder. */
+  readonly isFormatGiven?: boolean;
 }
 
 /** The entry values in one folder of an external registry, by entry name. */
@@ -63,10 +69,18 @@ export function entriesToExport(
   entries: StoredEntries,
 ): Map<string, string | undefined> {
   const { format, path, mark } = to;
-  const known = new Set(servingEntries(to, entries).map(instanceAddressKey));
+  // A second entry would send requests to an application that has taken itself out of service.
+  const listed = format.isDownDeliberate
+    ? foreignEntries(to, entries)
+    : servingEntries(to, entries);
+  const known = new Set(listed.flatMap(entryAddressKeys));
   const service = path.slice(path.lastIndexOf("/") + 1);
   const natives = endpoints.filter((endpoint) => !isMirrored(to, endpoint));
-  const serves = new Set(endpointsToMirror(natives));
+  const serves = new Set(
+    endpointsToMirror(
+      natives.filter((one) => format.whyUnwritable?.(storedInstanceOf(to, one)) === undefined),
+    ),
+  );
   return new Map(
     natives.map((endpoint) => {
       const [name, instance] = [`${mark}${endpoint.id}`, storedInstanceOf(to, endpoint)];
@@ -88,11 +102,15 @@ export function instancesToImport(
   entries: StoredEntries,
 ): Map<string, Instance> {
   const known = nativeInstanceAddresses(from, endpoints);
+  const serving = servingEntries(from, entries);
+  // Weights beyond Weir's limit are scaled down together, which preserves their ratios.
+  const scale =
+    MAX_WEIGHT / serving.reduce((max, { weight = 0 }) => Math.max(max, weight), MAX_WEIGHT);
   return new Map(
-    servingEntries(from, entries)
+    serving
       // Skip programs that register with both registries, so that they are not listed twice.
-      .filter((entry) => !known.has(instanceAddressKey(entry)))
-      .map((entry) => foreignEntryToInstance(from, entry))
+      .filter((entry) => !entryAddressKeys(entry).some((key) => known.has(key)))
+      .map((entry) => foreignEntryToInstance(from, entry, scale))
       .map((instance) => [instance.id, instance]),
   );
 }
@@ -109,11 +127,48 @@ export function mirroredContentKey({
   ports,
   metadata,
 }: Pick<Endpoint, "address" | "ports" | "metadata">): string {
-  const place = formatAddress(address, ports[0]?.port ?? 0);
-  return JSON.stringify([place, [...metadata].sort()]);
+  const places = ports.map(({ name, port, protocol }) => [
+    name,
+    protocol,
+    formatAddress(address, port),
+  ]);
+  return JSON.stringify([places, [...metadata].sort()]);
 }
 
-function isMirrored(from: MirroredService, { metadata }: Pick<Endpoint, "metadata">): boolean {
+/** Returns a check for whether any entry of the folder directs clients to an endpoint. */
+export function listingCheck(
+  { format, mark }: MirroredService,
+  entries: StoredEntries,
+): (endpoint: Endpoint) => boolean {
+  const addresses = new Set(
+    [...entries].flatMap(([name, value]) => {
+      const entry = recognizeFormat(format, name, value)?.read(value);
+      return entry === undefined || entry.isDown ? [] : entryAddressKeys(entry);
+    }),
+  );
+  return (endpoint) =>
+    entries.has(`${mark}${endpoint.id}`) ||
+    endpointAddressKeys(endpoint).some((key) => addresses.has(key));
+}
+
+export function endpointAddressKeys({ address, ports }: Endpoint): string[] {
+  return ports.map(({ port }) => instanceAddressKey({ host: address.value, port }));
+}
+
+function entryAddressKeys(entry: StoredInstance): string[] {
+  return portNumbersOf(entry).map((port) => instanceAddressKey({ host: entry.host, port }));
+}
+
+export function isMirrorEntry(name: string): boolean {
+  return ["", ENTRY_FORMATS.serverset.prefix].some((prefix) =>
+    name.startsWith(`${prefix}${MIRROR_ENTRY_PREFIX}`),
+  );
+}
+
+export function isMirrored(
+  from: MirroredService,
+  { metadata }: Pick<Endpoint, "metadata">,
+): boolean {
   return metadata.get(MIRRORED_FROM_KEY) === originOf(from);
 }
 
@@ -130,16 +185,23 @@ export function nativeInstanceAddresses(
   return new Set(natives.map((endpoint) => instanceAddressKey(storedInstanceOf(to, endpoint))));
 }
 
-function storedInstanceOf(
+export function storedInstanceOf(
   { format }: MirroredService,
-  { address, ports, metadata }: Pick<Endpoint, "address" | "ports" | "metadata">,
+  {
+    address,
+    ports,
+    metadata,
+    weight = DEFAULT_WEIGHT,
+  }: Pick<Endpoint, "address" | "ports" | "metadata"> & { readonly weight?: number },
 ): StoredInstance {
   const port = choosePort(ports, format.traffic, undefined);
   return {
     host: address.value,
     port: port?.port ?? 0,
     metadata,
-    isTls: port?.name === SECURE_PORT,
+    ports,
+    weight,
+    isTls: port !== undefined && isTlsPort(port),
   };
 }
 
@@ -158,9 +220,9 @@ export function foreignEntries(
   entries: StoredEntries,
 ): readonly ForeignEntry[] {
   return [...entries].flatMap(([name, value]) => {
-    const isNews =
-      name.startsWith(format.prefix) && !name.startsWith(`${format.prefix}${MIRROR_ENTRY_PREFIX}`);
-    const read = isNews ? format.read(value) : undefined;
+    const read = isMirrorEntry(name)
+      ? undefined
+      : recognizeFormat(format, name, value)?.read(value);
     return read === undefined ? [] : [{ name, ...read }];
   });
 }
@@ -169,9 +231,17 @@ function servingEntries(from: MirroredService, entries: StoredEntries): readonly
   return foreignEntries(from, entries).filter(({ isDown = false }) => !isDown);
 }
 
-export function foreignEntryToInstance(from: MirroredService, entry: ForeignEntry): Instance {
+export function foreignEntryToInstance(
+  from: MirroredService,
+  entry: ForeignEntry,
+  weightScale = 1,
+): Instance {
   const { namespace, service, registry, format } = from;
-  const { name, host, port, isTls = false, metadata } = entry;
+  const { name, host, port, isTls = false, ports } = entry;
+  const exact = (entry.weight ?? DEFAULT_WEIGHT) * weightScale;
+  const weight = exact === 0 ? 0 : Math.max(1, Math.round(exact));
+  const metadata = new Map([...entry.metadata, [MIRRORED_FROM_KEY, originOf(from)]]);
+  if (weight !== DEFAULT_WEIGHT) metadata.set(MIRRORED_WEIGHT_KEY, String(weight));
   const named = `${registry}:${name}`;
   const id = isInstanceId(named) ? named : `${registry}:${hash64(name).toString(16)}`;
   const plainPort: Port = {
@@ -184,11 +254,11 @@ export function foreignEntryToInstance(from: MirroredService, entry: ForeignEntr
     service,
     id: id as InstanceId,
     address: addressOf(host),
-    ports: [isTls ? { name: SECURE_PORT, port, protocol: "tcp" } : plainPort],
-    weight: DEFAULT_WEIGHT,
+    ports: ports ?? [isTls ? { name: SECURE_PORT, port, protocol: "tcp" } : plainPort],
+    weight,
     priority: 0,
     locality: NO_LOCALITY,
-    metadata: new Map([...metadata, [MIRRORED_FROM_KEY, originOf(from)]]),
+    metadata,
     // Liveness is tracked by the program's lease in the external registry.
     health: "healthy",
     // Left empty: the control plane derives both values from the other fields, so all mirrors get the same

@@ -4,7 +4,7 @@ import {
   foreignEntries,
   foreignEntryToInstance,
   instanceAddressKey,
-  MIRROR_ENTRY_PREFIX,
+  isMirrorEntry,
   type MirroredService,
   nativeInstanceAddresses,
   type StoredEntries,
@@ -56,7 +56,7 @@ export function planServiceMigration(
   entries: StoredEntries,
 ) {
   const foreign = foreignEntries(mirrored, entries);
-  const others = [...entries.keys()].filter((name) => !name.startsWith(MIRROR_ENTRY_PREFIX));
+  const others = [...entries.keys()].filter((name) => !isMirrorEntry(name));
   const unread = others.length - foreign.length;
   const down = foreign.filter(({ isDown }) => isDown).length;
   const checks = [...new Set(foreign.flatMap((entry) => entry.checks ?? []))].sort();

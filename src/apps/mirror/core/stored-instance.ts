@@ -1,7 +1,27 @@
 import type { TrafficKind } from "../../../routing/core/port-choice.ts";
 import { parseHostPort } from "../../../shared/core/host-port.ts";
-import { type Address, type Metadata, NO_METADATA } from "../../../shared/core/instance.ts";
+import {
+  type Address,
+  DEFAULT_WEIGHT,
+  type Metadata,
+  NO_METADATA,
+  type Port,
+} from "../../../shared/core/instance.ts";
 import { exceededJsonLimit } from "../../../shared/core/json-limits.ts";
+import { utf8Length } from "../../../shared/core/text.ts";
+import {
+  MAX_METADATA_BYTES,
+  MAX_METADATA_PAIRS,
+  MAX_METADATA_VALUE_BYTES,
+} from "../../../shared/core/validate-metadata.ts";
+
+/** The name of an HTTP port that accepts only TLS. Weir uses the same name for Eureka clients. */
+export const SECURE_PORT = "https";
+
+/** The time in which a client that watches its registry applies a change and finishes short calls. */
+export const WATCHING_CLIENT_MS = 2_000;
+
+export type JsonFields = Readonly<Record<string, unknown>>;
 
 export interface InstanceHostPort {
   /** An IP address without brackets, or a host name. */
@@ -11,6 +31,12 @@ export interface InstanceHostPort {
 
 export interface StoredInstance extends InstanceHostPort {
   readonly metadata: Metadata;
+  /** The keys of the entry's metadata that do not fit in `metadata`. */
+  readonly omittedKeys?: readonly string[];
+  /** All ports, if `port` and `isTls` do not describe them. */
+  readonly ports?: readonly Port[];
+  /** The weight on Weir's scale, without an upper limit. */
+  readonly weight?: number;
   /** Whether the port accepts only TLS. */
   readonly isTls?: boolean;
   /** Whether the external registry marks the instance as unavailable. */
@@ -21,6 +47,13 @@ export interface StoredInstance extends InstanceHostPort {
 
 /** The entry encoding that the clients of an external registry expect. */
 export interface EntryFormat {
+  readonly name: string;
+  /** How long clients with default settings may use an entry after its removal. */
+  readonly clientCacheMs: number;
+  /** Whether the registry itself defines the format, so that no entry can have another one. */
+  readonly isSoleFormat?: boolean;
+  /** Whether `isDown` is a running application's own decision, and never the leftover of an earlier process. */
+  readonly isDownDeliberate?: boolean;
   /** The type of traffic that the registry's clients send. */
   readonly traffic: TrafficKind;
   /** The prefix that all entry names must have. */
@@ -32,6 +65,10 @@ export interface EntryFormat {
    * @param service the last segment of the folder's path, by which clients look up the service
    */
   write(instance: StoredInstance, name: string, service: string): string;
+  /** Explains why clients could not use an entry for the instance. */
+  whyUnwritable?(instance: StoredInstance): string | undefined;
+  /** Explains what an entry for the instance lacks. */
+  whyIncomplete?(instance: StoredInstance): string | undefined;
 }
 
 /** Reads `10.0.0.7:80`, `[::1]:80` or `db.local:5432`. */
@@ -42,40 +79,88 @@ export function parseStoredHostPort(text: unknown): InstanceHostPort | undefined
 
 export function validHostPort(host: unknown, port: unknown): InstanceHostPort | undefined {
   if (typeof host !== "string" || host === "") return undefined;
-  if (typeof port !== "number" || !Number.isInteger(port) || port < 1 || port > 65_535) return;
-  return { host, port };
+  return isPortNumber(port) ? { host, port } : undefined;
 }
 
-/** @returns `undefined` if the text is not a JSON object, or exceeds the JSON size limits */
-export function jsonObject(text: string): Readonly<Record<string, unknown>> | undefined {
+export function isPortNumber(port: unknown): port is number {
+  return typeof port === "number" && Number.isInteger(port) && port >= 1 && port <= 65_535;
+}
+
+export function isTlsPort({ name }: Port): boolean {
+  return name === SECURE_PORT || name === "grpcs";
+}
+
+export function portNumbersOf({ port, ports = [] }: StoredInstance): number[] {
+  return [port, ...ports.map((one) => one.port)];
+}
+
+/** Keeps the first port of each name, because an instance's port names must be unique. */
+export function withDistinctNames(ports: readonly Port[]): Port[] {
+  return [...Map.groupBy(ports, ({ name }) => name).values()].flatMap((same) => same.slice(0, 1));
+}
+
+/** @returns `undefined` if the text is not JSON, or exceeds the JSON size limits */
+export function jsonValue(text: string): unknown {
   if (exceededJsonLimit(text) !== undefined) return undefined;
   try {
-    const value: unknown = JSON.parse(text);
-    return isObject(value) ? value : undefined;
+    return JSON.parse(text);
   } catch {
     return undefined;
   }
 }
 
-export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+export function jsonObject(text: string): JsonFields | undefined {
+  const value = jsonValue(text);
+  return isObject(value) ? value : undefined;
+}
+
+export function isObject(value: unknown): value is JsonFields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 const KEY = /^[A-Za-z0-9._/-]{1,63}$/;
 
 /** Limits the metadata entries of an instance, to leave room for the entries that Weir adds. */
-const MAX_PAIRS = 16;
-const MAX_VALUE_CHARACTERS = 64;
+const MAX_PAIRS = MAX_METADATA_PAIRS - 4;
+const MAX_BYTES = MAX_METADATA_BYTES - 512;
 
-/** Extracts the entries that fit in Weir's metadata: short strings, numbers and booleans. */
-export function toWeirMetadata(value: unknown): Metadata {
-  if (!isObject(value)) return NO_METADATA;
-  const pairs = Object.entries(value)
-    .filter(([key, one]) => KEY.test(key) && typeof one !== "object")
-    .map(([key, one]): [string, string] => [key, String(one)])
-    .filter(([, text]) => text.length <= MAX_VALUE_CHARACTERS && text.isWellFormed())
-    .slice(0, MAX_PAIRS);
-  return new Map(pairs);
+/** Labels that control Weir's agents and mirrors, and mean nothing to other clients. */
+const INTERNAL_LABEL = /^(weir|mirrored)-/;
+
+/** Extracts the entries that fit in Weir's metadata: strings, numbers and booleans. */
+export function readMetadata(value: unknown): Pick<StoredInstance, "metadata" | "omittedKeys"> {
+  if (!isObject(value)) return { metadata: NO_METADATA };
+  const metadata = new Map<string, string>();
+  const omittedKeys: string[] = [];
+  let bytes = 0;
+  for (const [key, one] of Object.entries(value)) {
+    if (typeof one === "object") continue;
+    const text = String(one);
+    const length = utf8Length(text);
+    const isValid = KEY.test(key) && length <= MAX_METADATA_VALUE_BYTES && text.isWellFormed();
+    if (isValid && metadata.size < MAX_PAIRS && bytes + key.length + length <= MAX_BYTES) {
+      metadata.set(key, text);
+      bytes += key.length + length;
+    } else omittedKeys.push(key);
+  }
+  return omittedKeys.length === 0 ? { metadata } : { metadata, omittedKeys };
+}
+
+/** Reads the metadata key `weight`, which Spring, Dubbo and Kratos parse as an integer. */
+export function readWeight({ weight }: JsonFields): number | undefined {
+  return typeof weight === "string" && /^\d{1,10}$/.test(weight) ? Number(weight) : undefined;
+}
+
+/**
+ * Returns an instance's labels and weight as a framework's metadata, sorted so that all mirrors write the same text.
+ * @param unit the Weir weight that equals a weight of 1 in the framework
+ */
+export function labelsToExport(
+  { metadata, weight = DEFAULT_WEIGHT }: StoredInstance,
+  unit = 1,
+): Record<string, string> {
+  const labels = [...metadata].filter(([key]) => !INTERNAL_LABEL.test(key)).sort();
+  return { ...Object.fromEntries(labels), weight: String(Math.max(1, Math.round(weight / unit))) };
 }
 
 /** Does not validate the host, because the control plane does. */

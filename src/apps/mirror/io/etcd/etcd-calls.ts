@@ -3,6 +3,7 @@ import {
   type ClientUnaryCall,
   Metadata,
   type ServiceError,
+  status,
 } from "@grpc/grpc-js";
 import { AuthClient, KVClient, LeaseClient, WatchClient } from "../../../../gen/etcd/rpc.ts";
 import type { ChannelAccess } from "../../../../shared/grpc/client/channel-access.ts";
@@ -39,6 +40,8 @@ export class EtcdClient {
   readonly lease: LeaseClient;
   readonly metadata = new Metadata();
   readonly #auth: AuthClient;
+  #user: EtcdUser | undefined;
+  #login: Promise<void> | undefined;
 
   /** @throws MeshError when the certificates cannot be used */
   constructor(address: string, access: ChannelAccess) {
@@ -54,15 +57,43 @@ export class EtcdClient {
   }
 
   /** Authenticates, and attaches the user's token to all later calls. */
-  async logIn(user: EtcdUser): Promise<void> {
-    const { token } = await this.call(this.#auth.authenticate.bind(this.#auth), user);
-    this.metadata.set("token", token);
+  logIn(user: EtcdUser): Promise<void> {
+    this.#user = user;
+    // etcd rejects even a login if it carries an expired token.
+    const metadata = this.metadata.clone();
+    metadata.remove("token");
+    // Concurrent calls share one login, because etcd's password check is slow by design.
+    this.#login ??= this.#send(this.#auth.authenticate.bind(this.#auth), user, metadata)
+      .then(({ token }) => this.metadata.set("token", token))
+      .finally(() => {
+        this.#login = undefined;
+      });
+    return this.#login;
+  }
+
+  /** Makes an attempt, and repeats it after a new login if the token is no longer valid. */
+  async withValidToken<Response>(attempt: () => Promise<Response>): Promise<Response> {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (this.#user === undefined || !isStaleToken(error as ServiceError)) throw error;
+      await this.logIn(this.#user);
+      return attempt();
+    }
   }
 
   call<Request, Response>(method: Unary<Request, Response>, request: Request): Promise<Response> {
+    return this.withValidToken(() => this.#send(method, request, this.metadata));
+  }
+
+  #send<Request, Response>(
+    method: Unary<Request, Response>,
+    request: Request,
+    metadata: Metadata,
+  ): Promise<Response> {
     return new Promise((resolve, reject) => {
       const deadline = Date.now() + CALL_TIMEOUT_MS;
-      method(request, this.metadata, { deadline }, (error, response) => {
+      method(request, metadata, { deadline }, (error, response) => {
         if (error === null) resolve(response);
         else reject(error);
       });
@@ -72,4 +103,12 @@ export class EtcdClient {
   close(): void {
     this.kv.close();
   }
+}
+
+/** A token ends when it expires. A JWT also ends when any user or role changes. Source: etcd, api/v3rpc/rpctypes. */
+function isStaleToken({ code, message }: ServiceError): boolean {
+  return (
+    code === status.UNAUTHENTICATED ||
+    /invalid auth token|revision .* is old|user name is empty/.test(message)
+  );
 }

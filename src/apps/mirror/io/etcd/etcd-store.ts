@@ -9,11 +9,13 @@ import { hash64 } from "../../../../shared/core/hash.ts";
 import { describeNetworkError } from "../../../../shared/grpc/client/api-error.ts";
 import type { ChannelAccess } from "../../../../shared/grpc/client/channel-access.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type {
-  ExternalRegistry,
-  StoreFolder,
-  StoreListener,
-  StoreSession,
+import { repeatEvery } from "../../../../shared/timing/repeat.ts";
+import {
+  type ExternalRegistry,
+  FORBIDDEN_RETRY_MS,
+  type StoreFolder,
+  type StoreListener,
+  type StoreSession,
 } from "../../entry-store.ts";
 import { CALL_TIMEOUT_MS, EtcdClient, type EtcdUser } from "./etcd-calls.ts";
 
@@ -51,6 +53,8 @@ class EtcdSession implements StoreSession {
   /** The revision in which each key last changed. */
   readonly #revisions = new Map<string, bigint>();
   readonly #cancels: (() => void)[] = [];
+  /** The folders that the user may not read. */
+  readonly #forbidden = new Set<StoreFolder>();
   #isOver = false;
   #isClosed = false;
 
@@ -64,6 +68,9 @@ class EtcdSession implements StoreSession {
     this.#options = options;
     this.#listener = listener;
     this.#calls = new EtcdClient(address, options.access);
+    this.#cancels.push(
+      repeatEvery(options.clock, FORBIDDEN_RETRY_MS, () => this.#retryForbidden()),
+    );
     this.#start(folders).catch((error: unknown) => this.#failed(error));
   }
 
@@ -105,15 +112,29 @@ class EtcdSession implements StoreSession {
     const { user } = this.#options;
     if (user !== undefined) await this.#calls.logIn(user);
     for (const folder of folders) {
-      await this.#keepLease(folder);
-      await this.#follow(folder);
+      await this.#followIfAllowed(folder);
     }
+  }
+
+  #retryForbidden(): void {
+    for (const folder of this.#forbidden)
+      this.#followIfAllowed(folder).catch((error: unknown) => this.#failed(error));
+    this.#forbidden.clear();
+  }
+
+  async #followIfAllowed(folder: StoreFolder): Promise<void> {
+    await this.#follow(folder).catch((error: ServiceError) => {
+      if (error.code !== status.PERMISSION_DENIED || this.#isOver) throw error;
+      this.#forbidden.add(folder);
+      this.#listener.refused?.(folder, error.details);
+    });
   }
 
   async #follow(folder: StoreFolder): Promise<void> {
     const range = rangeOf(folder);
     const { kv, watch, metadata } = this.#calls;
     const { header, kvs } = await this.#calls.call(kv.range.bind(kv), range);
+    if (!folder.isNeverFilled) await this.#keepLease(folder);
     if (this.#isOver) return;
     const entries = new Map<string, string>();
     for (const one of kvs) this.#apply(entries, folder, one, false);
@@ -157,7 +178,7 @@ class EtcdSession implements StoreSession {
   async #keepLease(folder: StoreFolder): Promise<void> {
     if (this.#isOver) return;
     const { lease } = this.#calls;
-    if (!(await this.#renew(leaseOf(folder)))) {
+    if (!(await this.#calls.withValidToken(() => this.#renew(leaseOf(folder))))) {
       const grant = { ID: leaseOf(folder), TTL: LEASE_S };
       await this.#calls.call(lease.leaseGrant.bind(lease), grant).catch((error: ServiceError) => {
         // Another mirror created the lease first.

@@ -2,7 +2,7 @@ import { errorCodeAndMessage } from "../../../../shared/network/error-text.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
 import { serializeConsulInstance } from "../../core/consul-format.ts";
-import { MIRROR_ENTRY_PREFIX } from "../../core/mirrored-service.ts";
+import { MIRROR_ENTRY_PREFIX } from "../../core/entry-formats.ts";
 import type {
   ListableRegistry,
   StoreFolder,

@@ -25,6 +25,7 @@ const CLOSE = -11;
 
 /** Error codes that callers handle. Source: KeeperException.Code. */
 export const NO_NODE = -101;
+export const NO_AUTH = -102;
 export const BAD_VERSION = -103;
 export const NODE_EXISTS = -110;
 
@@ -33,7 +34,8 @@ export class ZookeeperError extends Error {
   readonly code: number;
 
   constructor(code: number) {
-    super(`ZooKeeper refused a request with code ${code}`);
+    const cause = code === NO_AUTH ? ": the node's ACL does not allow it" : "";
+    super(`ZooKeeper refused a request with code ${code}${cause}`);
     this.code = code;
   }
 }

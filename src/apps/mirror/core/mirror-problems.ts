@@ -1,0 +1,61 @@
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import type { FormatChoice } from "./format-choice.ts";
+import {
+  foreignEntries,
+  isMirrorEntry,
+  isMirrored,
+  type MirroredService,
+  type StoredEntries,
+  storedInstanceOf,
+} from "./mirrored-service.ts";
+
+/** Something that the mirror cannot copy faithfully. */
+export interface MirrorProblem {
+  /** The path of the entry or folder in the external registry. */
+  readonly path: string;
+  readonly message: string;
+}
+
+export function importProblems(from: MirroredService, entries: StoredEntries): MirrorProblem[] {
+  const read = new Map(foreignEntries(from, entries).map((entry) => [entry.name, entry]));
+  return [...entries.keys()]
+    .filter((name) => !isMirrorEntry(name))
+    .flatMap((name) => {
+      const entry = read.get(name);
+      return problemsAt(`${from.path}/${name}`, [
+        entry === undefined && "cannot read this entry as an instance, so it is not imported",
+        entry?.omittedKeys &&
+          `metadata that exceeds the limits of labels is not imported: ${entry.omittedKeys.join(", ")}`,
+        entry?.isTls && "this instance accepts only TLS, so callers in Weir must use TLS too",
+      ]);
+    });
+}
+
+export function exportProblems(
+  to: MirroredService,
+  choice: FormatChoice,
+  endpoints: readonly Endpoint[],
+): MirrorProblem[] {
+  if (choice.format === undefined)
+    return [{ path: to.path, message: `refusing to write to this path: ${choice.refusal}` }];
+  const { format, isAssumed } = choice;
+  const assumption = `no entry shows the format of this path; assuming ${format.name}. Set --format if the consumers read another format`;
+  const ofInstances = endpoints
+    .filter((endpoint) => !isMirrored(to, endpoint))
+    .flatMap((endpoint) => {
+      const instance = storedInstanceOf({ ...to, format }, endpoint);
+      const refusal = format.whyUnwritable?.(instance);
+      return problemsAt(`${to.path}/${to.mark}${endpoint.id}`, [
+        refusal && `refusing to write this instance: ${refusal}`,
+        format.whyIncomplete?.(instance),
+      ]);
+    });
+  return [...problemsAt(to.path, [isAssumed && assumption]), ...ofInstances];
+}
+
+function problemsAt(
+  path: string,
+  messages: readonly (string | false | undefined)[],
+): MirrorProblem[] {
+  return messages.flatMap((message) => (message ? [{ path, message }] : []));
+}

@@ -1,0 +1,143 @@
+import { setImmediate as settle } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { anInstance } from "../../../test/support/registry/builders.ts";
+import { RECORDED_ENTRIES } from "../../../test/support/third-party/recorded-entries.ts";
+import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { ENTRY_FORMATS } from "./core/entry-formats.ts";
+import { ServiceMirror, type ServiceMirrorOptions } from "./service-mirror.ts";
+
+const SERVING: Endpoint = {
+  ...anInstance({ id: "a", ports: [{ name: "http", port: 80, protocol: "http1" }] }),
+  state: "healthy",
+  hash: 0n,
+  operatorRevision: 0,
+};
+const DRAINING: Endpoint = { ...SERVING, state: "draining" };
+
+/** A mirror whose writes reach `entries` at once, but which sees them only after `list`. */
+function aMirror(options: Partial<ServiceMirrorOptions> = {}, format = ENTRY_FORMATS.curator) {
+  const clock = new FakeClock();
+  const entries = new Map<string, string>();
+  const warnings: string[] = [];
+  const mirror = new ServiceMirror({
+    mirrored: {
+      namespace: "default",
+      service: "orders",
+      path: "/shop",
+      registry: "zookeeper",
+      mark: "weir:",
+      format,
+    },
+    direction: "to",
+    isRemoval: false,
+    clientCacheMs: undefined,
+    onHolds() {},
+    clock,
+    log: {
+      debug() {},
+      info() {},
+      error() {},
+      warn: (...line) => warnings.push(JSON.stringify(line)),
+    },
+    registries: {
+      weir: () => (options.isRemoval ? undefined : ({} as ControlPlaneApi)),
+      store: () => ({
+        put: async (_, name, value) => void entries.set(name, value),
+        remove: async (_, name) => void entries.delete(name),
+        close() {},
+      }),
+    },
+    ...options,
+  });
+  const list = async (): Promise<void> => {
+    await settle();
+    mirror.entriesListed(new Map(entries));
+    await settle();
+  };
+  const isHeldAfter = (ms: number): boolean => {
+    clock.advance(ms);
+    mirror.work();
+    return mirror.holds.isHeld(DRAINING);
+  };
+  return { mirror, entries, warnings, list, isHeldAfter };
+}
+
+test.each([
+  { change: "draining", endpoints: [DRAINING], clientCacheMs: undefined, waitMs: 37_000 },
+  { change: "removed", endpoints: [], clientCacheMs: 9_000, waitMs: 9_000 },
+])(
+  "a $change instance is held until its entry is gone and Spring's caches have expired",
+  async ({ endpoints, clientCacheMs, waitMs }) => {
+    const { mirror, entries, list, isHeldAfter } = aMirror({ clientCacheMs });
+    entries.set("x", RECORDED_ENTRIES.spring.value);
+    mirror.endpointsChanged([SERVING]);
+    await list();
+    await list();
+    mirror.endpointsChanged(endpoints);
+    expect(isHeldAfter(100_000)).toBe(true);
+    await list();
+    expect([isHeldAfter(waitMs - 1), isHeldAfter(1)]).toEqual([true, false]);
+  },
+);
+
+test("a drain is held while the registry is unknown or forbidden, or has the application's own entry", async () => {
+  const { mirror, entries, list, isHeldAfter } = aMirror();
+  mirror.endpointsChanged([DRAINING]);
+  expect(isHeldAfter(100_000)).toBe(true);
+  await list();
+  mirror.folderRefused("permission denied");
+  expect(isHeldAfter(100_000)).toBe(true);
+  entries.set("own", '{"address":"127.0.0.1","port":80}');
+  await list();
+  expect(isHeldAfter(100_000)).toBe(true);
+  entries.clear();
+  await list();
+  expect(isHeldAfter(2_000)).toBe(false);
+});
+
+test("a drain is held by a write that the listing does not show yet", async () => {
+  const { mirror, list, isHeldAfter } = aMirror({ clientCacheMs: 0 });
+  mirror.endpointsChanged([SERVING]);
+  await list();
+  mirror.endpointsChanged([DRAINING]);
+  expect(isHeldAfter(1_000)).toBe(true);
+});
+
+test("an entry in an assumed format is withdrawn when a Dubbo provider appears", async () => {
+  const { mirror, entries, warnings, list } = aMirror();
+  mirror.endpointsChanged([SERVING]);
+  await list();
+  expect([...entries.keys()]).toEqual(["weir:a"]);
+  entries.set("x", RECORDED_ENTRIES.dubbo.value);
+  await list();
+  expect([...entries.keys()]).toEqual(["x"]);
+  expect(warnings).toEqual([
+    expect.stringContaining("assuming curator"),
+    expect.stringContaining("dubbo.metadata.revision"),
+  ]);
+});
+
+test("an unreadable entry is reported once, with its path", async () => {
+  const { mirror, entries, warnings, list } = aMirror({ direction: "from" });
+  entries.set("x", "?");
+  mirror.endpointsChanged([SERVING]);
+  await list();
+  await list();
+  expect(warnings).toEqual([expect.stringMatching(/\/shop\/x.*cannot read/)]);
+});
+
+test("tags that cannot be copied to Consul are reported", async () => {
+  const { mirror, warnings, list } = aMirror({}, ENTRY_FORMATS.consul);
+  mirror.endpointsChanged([{ ...SERVING, metadata: new Map([["consul-more", "1"]]) }]);
+  await list();
+  expect(warnings).toEqual([expect.stringContaining("lacks this instance's tags")]);
+});
+
+test("a removal needs no control plane, and leaves the applications' entries", async () => {
+  const { entries, list } = aMirror({ isRemoval: true, direction: "both" });
+  entries.set("weir:a", "?").set("x", "?");
+  await list();
+  expect([...entries.keys()]).toEqual(["x"]);
+});
