@@ -31,6 +31,7 @@ import { runIdentityClients } from "./identity/identity-clients.ts";
 import { runRotateScenario } from "./identity/rotate.ts";
 import { runLibraryScenario } from "./library/library.ts";
 import { runRateLimitScenario } from "./limits/rate-limit.ts";
+import { runMirrorsScenario } from "./mirrors/mirrors.ts";
 import { runNemesis } from "./nemesis/nemesis.ts";
 import { runOutcomesScenario } from "./outcomes/outcomes.ts";
 import { runThreeMachines } from "./packages/three-machines.ts";
@@ -100,6 +101,7 @@ const RUNS: Readonly<
   "gateway-conformance": ({ only }, say) => runGatewayConformance(only, say),
   "gateway-api": (_, say) => runGatewayApiTest(say),
   edge: ({ only }, say) => runEdgeTest(only, say),
+  mirrors: ({ only }, say) => runMirrorsScenario(only, say),
 };
 
 const USAGE = `usage: npm run e2e -- ${Object.keys(RUNS).join("|")} [--json] [--small] [--seed N] [--own-nats] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`;

@@ -58,10 +58,15 @@ export async function buildGoGrpcPrograms(): Promise<GrpcPrograms> {
  * Builds the Go program in `sources`, or another `main` package that its go.mod requires.
  * @returns the binary's path @throws Error if Go is missing or cannot download its modules
  */
-export async function buildGo(sources: string, name: string, main = "."): Promise<string> {
+export async function buildGo(
+  sources: string,
+  name: string,
+  main = ".",
+  flags: readonly string[] = [],
+): Promise<string> {
   await mkdir(FOLDER, { recursive: true, mode: 0o700 });
   const program = join(FOLDER, name);
-  await run("go", ["build", "-o", program, main], { cwd: sources });
+  await run("go", ["build", ...flags, "-o", program, main], { cwd: sources });
   return program;
 }
 
