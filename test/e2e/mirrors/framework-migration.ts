@@ -1,6 +1,7 @@
 import { createInterface } from "node:readline";
 import { setTimeout as delay } from "node:timers/promises";
 import type { ControlPlaneApi } from "../../../src/api/control-plane-api.ts";
+import type { Instance } from "../../../src/shared/core/instance.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Program, SpawnedProgram, Stage } from "../harness/stage.ts";
@@ -31,7 +32,7 @@ export class FrameworkMigration {
   readonly #setting: MigrationSetting;
   readonly #seen = new Set<string>();
   #mirror: Program | undefined;
-  #old: { readonly id: string; readonly program: SpawnedProgram } | undefined;
+  #old: SpawnedProgram | undefined;
 
   constructor(setting: MigrationSetting) {
     this.#setting = setting;
@@ -40,7 +41,7 @@ export class FrameworkMigration {
   }
 
   async start(): Promise<void> {
-    const { stage, framework, api, agentOrigin } = this.#setting;
+    const { stage, framework, agentOrigin } = this.#setting;
     const [old, moved] = await Promise.all([
       this.#startApplication("old"),
       this.#startApplication("moved"),
@@ -48,13 +49,8 @@ export class FrameworkMigration {
     await this.logs[0].reach("old");
     stage.note(`${framework.name} wrote ${JSON.stringify(await this.#list(framework.path))}`);
     this.#startMirror();
-    const query = { namespace: "default", service: framework.name, metadata: new Map() };
-    const { instance } = await waitUntil(
-      `Weir imports ${framework.name}`,
-      async () => (await api.registry.listInstances(query)).instances[0],
-      SLOW_START,
-    );
-    this.#old = { id: instance.id, program: old.program };
+    const instance = await this.#imported();
+    this.#old = old.program;
     if (framework.sees.length > 0)
       this.#expect(
         instance.weight === 200 && instance.metadata.get("team") === "red",
@@ -106,14 +102,14 @@ export class FrameworkMigration {
 
   /** Ends the migration: the old instance leaves in its framework's own way, and only the moved instance serves. */
   async retireOld(): Promise<void> {
-    const id = this.#old?.id ?? "";
+    const { id } = await this.#imported();
     this.#expect(
       !(await this.#drain(id, 7_000)),
       "a drain was SAFE while the application was still registered",
     );
     const isSafe = this.#drain(id, 60_000);
     await delay(500);
-    this.#old?.program.child.stdin?.write("\n");
+    this.#old?.child.stdin?.write("\n");
     this.#expect(await isSafe, "the drain of the old instance never became SAFE");
     await this.#avoid("old");
   }
@@ -174,6 +170,15 @@ export class FrameworkMigration {
         .filter(([, value]) => value !== null)
         .map(([key, value]) => `--metadata=${key}=${value}`),
     ]);
+  }
+
+  #imported(): Promise<Instance> {
+    const { api, framework } = this.#setting;
+    const query = { namespace: "default", service: framework.name, metadata: new Map() };
+    return waitUntil(`Weir imports ${framework.name}`, async () => {
+      const { instances } = await api.registry.listInstances(query);
+      return instances.find(({ instance }) => instance.id !== "moved")?.instance;
+    });
   }
 
   #list(path: string): Promise<Record<string, string>> {

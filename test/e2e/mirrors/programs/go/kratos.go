@@ -16,7 +16,7 @@ import (
 func runKratos(role, address string, etcd []string) {
 	server := grpc.NewServer(grpc.Address(address))
 	addShop(server, role)
-	store := &etcdFolder{client: must(clientv3.New(clientv3.Config{Endpoints: etcd, Username: user, Password: password}))}
+	store := &etcdFolder{client: connectEtcd(etcd)}
 	started := func(ctx context.Context) error {
 		fmt.Println("ready")
 		if role == "old" {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -18,6 +19,10 @@ const user, password = "root", "secret"
 func main() {
 	run := map[string]func(role, address string, etcd []string){"go-zero": runGoZero, "kratos": runKratos}
 	run[os.Args[1]](os.Args[2], "127.0.0.1:"+os.Args[3], strings.Split(os.Args[4], ","))
+}
+
+func connectEtcd(etcd []string) *clientv3.Client {
+	return must(clientv3.New(clientv3.Config{Endpoints: etcd, Username: user, Password: password}))
 }
 
 func addShop(server grpc.ServiceRegistrar, role string) {
