@@ -356,6 +356,7 @@ export class ProxiedRequest implements AttemptListener {
   #hold(service: UpstreamService, heldAtMs: number): void {
     const { clock } = this.#context;
     const pauseMs = Math.floor(HOLD_PAUSE.minMs + HOLD_PAUSE.perRequestMs * service.heldCount);
+    const { holdGeneration } = service;
     service.heldCount += 1;
     clock.after(Math.min(pauseMs, Math.ceil(this.#deadlineAtMs - heldAtMs)), () => {
       service.heldCount -= 1;
@@ -363,6 +364,11 @@ export class ProxiedRequest implements AttemptListener {
       // A request whose client has given up is never sent, because the client may already have repeated it.
       if (nowMs >= this.#deadlineAtMs || this.#exchange.seemsAbandoned === true) {
         const why = `the last instance of ${service.key} was not replaced in time for this request; check the instance, or raise the timeout`;
+        this.#failUnsent(service, why);
+        return;
+      }
+      if (holdGeneration !== service.holdGeneration) {
+        const why = `the last instance of ${service.key} cannot be replaced until this caller or its agent has stopped`;
         this.#failUnsent(service, why);
         return;
       }

@@ -47,6 +47,8 @@ export class UpstreamService {
   readonly restarts = new RestartTracker();
   /** The number of requests that wait for the replacement of the last instance. */
   heldCount = 0;
+  /** Incrementing this number fails the requests that are held now, because their caller has to stop first. */
+  holdGeneration = 0;
   onSelected: (() => void) | undefined;
   /** `undefined` for a service without a `Route` or a `Rollout`. */
   rules: ServiceRules | undefined;

@@ -285,6 +285,24 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     await stopped;
   });
 
+  test("fails a held request if Compose starts the replacement only after the caller has exited", async () => {
+    const { engine, web, run, call } = await aDockerHost();
+    const inProject = (service: string) => ({
+      Config: { Labels: { "weir.mesh/service": service, "com.docker.compose.project": "shop" } },
+    });
+    const old = await run("old", 3);
+    await answers(() => call(web), `200 old ${AS_WEB}`);
+    const replacement = engine.container("new", 4, {});
+    [web.changes, replacement.changes] = [inProject("web"), inProject("orders")];
+    replacement.play("create");
+    old.play("announceStop");
+    await waitUntil(() => expect(old.signals).toEqual([SIGTERM]));
+    old.play("exit");
+    const held = call(web);
+    web.play("announceStop");
+    expect(await held).toMatch(/^503 .*until this caller/);
+  });
+
   test("reports wrong labels and a lost engine to weir check, and keeps serving [full]", async () => {
     const { agent, cluster, engine, config, web, run, call, lists } = await aDockerHost();
     await run("typo", 4, { labels: { protocl: "grpc" } });

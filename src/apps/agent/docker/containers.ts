@@ -112,6 +112,37 @@ export class Containers {
     for (const managed of this.#byId.values()) void managed.update();
   }
 
+  /**
+   * Fails the held requests that delay the replacement for which they wait. Such a request would keep its caller
+   * draining until the timeout, and all replaced services would be down for that long.
+   */
+  breakDeadlocks(): void {
+    const { proxies } = this.#deps;
+    for (const { config } of proxies.all)
+      for (const called of proxies.calledBy(config.program))
+        if (called.heldCount > 0 && this.#blocksReplacement(config.program, called.key))
+          called.holdGeneration += 1;
+  }
+
+  #blocksReplacement(caller: ServiceKey, called: ServiceKey): boolean {
+    const containersOf = (service: ServiceKey, state: Container["state"]): ManagedContainer[] =>
+      [...this.#byId.values()].filter(
+        ({ membership, container }) =>
+          membership?.service === service && container.state === state && !container.isOneOff,
+      );
+    if (containersOf(called, "running").length > 0) return this.#isLeaving;
+    // Compose starts the created containers of a project only after all of the replaced containers have exited.
+    const callers = containersOf(caller, "running");
+    return (
+      callers.length > 0 &&
+      containersOf(called, "created").some(
+        ({ container: { project } }) =>
+          project !== undefined &&
+          callers.every((one) => one.isStopping && one.container.project === project),
+      )
+    );
+  }
+
   /** Drains and deregisters all containers, which can still make calls. */
   async leave(): Promise<void> {
     this.#isLeaving = true;

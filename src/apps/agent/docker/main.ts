@@ -37,6 +37,9 @@ import { ServiceProxies } from "./service-proxies.ts";
 /** The interval at which the proxies of services without containers are closed. */
 const SWEEP_MS = 10_000;
 
+/** The interval at which the agent looks for held requests that block a replacement. */
+const DEADLOCK_CHECK_MS = 250;
+
 type DockerStartOptions = RuntimeStartOptions & BridgeOptions;
 
 /** @throws MeshError if Docker, the network rules, the admin port or the identity cannot be used */
@@ -199,6 +202,7 @@ async function serveContainers(
     options,
     cleanup,
   );
+  cleanup.defer(repeatEvery(clock, DEADLOCK_CHECK_MS, () => containers.breakDeadlocks()));
   // At a stop, all containers drain before any proxy closes, because a draining container may still make calls.
   cleanup.defer(() => follower.stop());
   cleanup.defer(() => proxies.close());

@@ -165,6 +165,10 @@ export class ManagedContainer {
     return isServing ? this.membership?.local : undefined;
   }
 
+  get isStopping(): boolean {
+    return this.#stop() !== undefined;
+  }
+
   #stop(): ContainerStop | undefined {
     return findStop(this.container, this.#signals, this.#deps.clock.wallMs());
   }

@@ -14,6 +14,8 @@ export interface Container {
   readonly sharesBridgeAddress: boolean;
   /** Whether `docker compose run` has created the container, with a copy of its service's labels. */
   readonly isOneOff: boolean;
+  /** The container's Compose project, if it has one. */
+  readonly project: string | undefined;
   /** When the container last got an address on the bridge, if the agent has seen that event. */
   readonly connectedAtMs?: number | undefined;
   /** The address on the bridge; `""` while the container has none. */

@@ -161,6 +161,7 @@ export function toContainer(
     isOnBridge: endpoint !== undefined,
     sharesBridgeAddress:
       state === "running" && owner?.NetworkSettings.Networks?.[NETWORK_NAME] !== undefined,
+    project: Config.Labels["com.docker.compose.project"],
     isOneOff: Config.Labels["com.docker.compose.oneoff"] === "True",
     address: (state === "running" && endpoint?.IPAddress) || "",
     labels: weirLabels(Config.Labels),
