@@ -5,6 +5,7 @@ import type { Stage } from "../harness/stage.ts";
 import { type Container, WAIT_TIMEOUT_MS } from "./container.ts";
 
 const PAGES = [
+  "start/adding-a-service",
   "start/installing",
   "tasks/operating",
   "tasks/backup",

@@ -27,6 +27,7 @@ const ALL_ACTIVE = "! systemctl list-units 'weir-*' --state=failed,activating | 
 const PHASES = [
   install,
   upgrade,
+  restartOnlyInstance,
   reboot,
   cutPower,
   replaceMachine,
@@ -138,6 +139,28 @@ async function upgrade({ machines, operator }: Site): Promise<void> {
   await operator.verify(machines);
   await operator.follow("health", [a]);
   await operator.follow("diagnose", [a]);
+}
+
+/** A restart of the only instance must lose no request, and requests must fail at once after a stop. */
+async function restartOnlyInstance({ machines, operator, load }: Site): Promise<void> {
+  const [a, b, c] = machines;
+  const unit = "weir-program@orders";
+  const folder = `/run/systemd/system/${unit}.service.d`;
+  const settings = operator.runbook("restart-signal");
+  await operator.run(b, `sudo mkdir ${folder}; echo '${settings}' | sudo tee ${folder}/hold.conf`);
+  await operator.run(b, `sudo systemctl daemon-reload; sudo systemctl restart ${unit}`);
+  await operator.run(a, "weir endpoints orders --wait 2");
+  await operator.run(c, `sudo systemctl stop ${unit}`);
+  for (let i = 0; i < 3; i++) {
+    await operator.run(b, `sudo systemctl restart ${unit}`);
+    await operator.run(a, "curl -fsS http://127.0.0.1/", /orders/);
+  }
+  await load.without(machines, async () => {
+    await operator.run(b, `sudo systemctl stop ${unit}`);
+    await operator.run(a, "curl -si --max-time 5 http://127.0.0.1/", /^HTTP\S+ 503/);
+    await Promise.all([b, c].map((one) => operator.run(one, `sudo systemctl start ${unit}`)));
+    await operator.run(a, "weir endpoints orders --wait 2");
+  });
 }
 
 async function reboot({ machines, operator, load }: Site): Promise<void> {
