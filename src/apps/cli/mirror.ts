@@ -114,7 +114,7 @@ function withMirrorFlags(command: Command, address: string): Command {
       "name that distinguishes this mirror from the mirrors of other meshes or registries",
       parseName,
     )
-    .addOption(clientCacheOption("37s for Spring Cloud, 7s for Dubbo, otherwise 2s"))
+    .addOption(clientCacheOption("7s for Dubbo, otherwise 2s"))
     .option("--remove", "remove the mirrored entries from both registries, then exit");
 }
 

@@ -5,6 +5,7 @@ import { anInstance } from "../../../test/support/registry/builders.ts";
 import { RECORDED_ENTRIES } from "../../../test/support/third-party/recorded-entries.ts";
 import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { ClientCacheWait } from "./client-cache-wait.ts";
 import { ENTRY_FORMATS } from "./core/entry-formats.ts";
 import { ServiceMirror, type ServiceMirrorOptions } from "./service-mirror.ts";
 
@@ -17,10 +18,19 @@ const SERVING: Endpoint = {
 const DRAINING: Endpoint = { ...SERVING, state: "draining" };
 
 /** A mirror whose writes reach `entries` at once, but which sees them only after `list`. */
-function aMirror(options: Partial<ServiceMirrorOptions> = {}, format = ENTRY_FORMATS.curator) {
+function aMirror(
+  options: Partial<ServiceMirrorOptions> & { clientCacheMs?: number | undefined } = {},
+  format = ENTRY_FORMATS.curator,
+) {
   const clock = new FakeClock();
   const entries = new Map<string, string>();
   const warnings: string[] = [];
+  const log: ServiceMirrorOptions["log"] = {
+    debug() {},
+    info() {},
+    error() {},
+    warn: (...line) => warnings.push(JSON.stringify(line)),
+  };
   const mirror = new ServiceMirror({
     mirrored: {
       namespace: "default",
@@ -32,15 +42,10 @@ function aMirror(options: Partial<ServiceMirrorOptions> = {}, format = ENTRY_FOR
     },
     direction: "to",
     isRemoval: false,
-    clientCacheMs: undefined,
+    cacheWait: new ClientCacheWait(options.clientCacheMs, log),
     onHolds() {},
     clock,
-    log: {
-      debug() {},
-      info() {},
-      error() {},
-      warn: (...line) => warnings.push(JSON.stringify(line)),
-    },
+    log,
     registries: {
       weir: () => (options.isRemoval ? undefined : ({} as ControlPlaneApi)),
       store: () => ({
@@ -65,10 +70,10 @@ function aMirror(options: Partial<ServiceMirrorOptions> = {}, format = ENTRY_FOR
 }
 
 test.each([
-  { change: "draining", endpoints: [DRAINING], clientCacheMs: undefined, waitMs: 37_000 },
+  { change: "draining", endpoints: [DRAINING], clientCacheMs: undefined, waitMs: 2_000 },
   { change: "removed", endpoints: [], clientCacheMs: 9_000, waitMs: 9_000 },
 ])(
-  "a $change instance is held until its entry is gone and Spring's caches have expired",
+  "a $change instance is held until its entry is gone and the wait for caches has passed",
   async ({ endpoints, clientCacheMs, waitMs }) => {
     const { mirror, entries, list, isHeldAfter } = aMirror({ clientCacheMs });
     entries.set("x", RECORDED_ENTRIES.spring.value);
@@ -140,4 +145,29 @@ test("a removal needs no control plane, and leaves the applications' entries", a
   entries.set("weir:a", "?").set("x", "?");
   await list();
   expect([...entries.keys()]).toEqual(["x"]);
+});
+
+test.each([
+  ["spring", "37s"],
+  ["eureka", "62s"],
+] as const)("without --client-cache, one warning names the value for %s", async (name, value) => {
+  const { mirror, warnings, list, isHeldAfter } = aMirror(
+    { direction: "from" },
+    ENTRY_FORMATS[name],
+  );
+  mirror.endpointsChanged([DRAINING]);
+  await list();
+  expect(isHeldAfter(2_000)).toBe(false);
+  expect(warnings).toEqual([expect.stringContaining(`--client-cache ${value}`)]);
+});
+
+test("an entry in an assumed format is withdrawn when an instance of an unknown format appears", async () => {
+  const { mirror, entries, warnings, list } = aMirror();
+  mirror.endpointsChanged([SERVING]);
+  await list();
+  await list();
+  entries.set("x", '{"host":"b","port":80}');
+  await list();
+  expect([...entries.keys()]).toEqual(["x"]);
+  expect(warnings.join()).toMatch(/cannot read.*refusing to write/);
 });

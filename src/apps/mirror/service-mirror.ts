@@ -14,9 +14,15 @@ import { MeshError } from "../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
+import type { ClientCacheWait } from "./client-cache-wait.ts";
 import { DrainHolds, type ListingCheck } from "./core/drain-holds.ts";
 import { chooseFormat, type FormatChoice } from "./core/format-choice.ts";
-import { exportProblems, importProblems, type MirrorProblem } from "./core/mirror-problems.ts";
+import {
+  exportProblems,
+  importProblems,
+  type MirrorProblem,
+  unreadableEntries,
+} from "./core/mirror-problems.ts";
 import {
   entriesToExport,
   exportedEntries,
@@ -49,8 +55,7 @@ export interface ServiceMirrorOptions {
   /** If set, the mirror only removes the entries and instances that mirrors created. */
   readonly isRemoval: boolean;
   readonly registries: RegistryConnections;
-  /** How long clients may use a removed entry; `undefined` for the format's default. */
-  readonly clientCacheMs: number | undefined;
+  readonly cacheWait: ClientCacheWait;
   /** Called with the endpoints that `holds` has newly held or released. */
   readonly onHolds: (endpoints: readonly Endpoint[]) => void;
   readonly clock: Clock;
@@ -215,6 +220,7 @@ export class ServiceMirror {
       const { mirrored, direction } = this.#options;
       const choice = this.#chooseFormat(entries);
       this.#warn([
+        ...unreadableEntries(mirrored, entries),
         ...(direction === "to" ? [] : importProblems(mirrored, entries)),
         ...(direction === "from" ? [] : exportProblems(mirrored, choice, endpoints)),
       ]);
@@ -246,7 +252,7 @@ export class ServiceMirror {
   }
 
   get #clientCacheMs(): number {
-    return this.#options.clientCacheMs ?? (this.#format ?? this.mirrored.format).clientCacheMs;
+    return this.#options.cacheWait.msFor(this.#format ?? this.mirrored.format);
   }
 
   /** Logs each problem once for as long as it lasts. */

@@ -7,6 +7,7 @@ import { mirrorAgentId } from "../../shared/core/mirror-agent-id.ts";
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { pause } from "../../shared/timing/pause.ts";
 import { repeatEvery } from "../../shared/timing/repeat.ts";
+import { ClientCacheWait } from "./client-cache-wait.ts";
 import type { MirrorSettings } from "./config.ts";
 import { type MirroredService, mirrorEntryPrefix } from "./core/mirrored-service.ts";
 import type { ServiceMigrationProgress } from "./core/service-move.ts";
@@ -44,7 +45,8 @@ export class Mirror {
     const { clock, random, log, store } = deps;
     this.#deps = deps;
     const registries = { weir: () => this.#replica.api, store: () => this.#link.session };
-    const { direction, isRemoval, clientCacheMs } = config;
+    const { direction, isRemoval } = config;
+    const cacheWait = new ClientCacheWait(config.clientCacheMs, log);
     this.#isRemoval = isRemoval;
     const keyOf = ({ namespace, service }: MirroredService) => serviceKey(namespace, service);
     this.#services = mirroredServices(config).map(
@@ -53,7 +55,7 @@ export class Mirror {
           mirrored,
           direction,
           isRemoval,
-          clientCacheMs,
+          cacheWait,
           registries,
           clock,
           log,

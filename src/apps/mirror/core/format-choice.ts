@@ -22,6 +22,9 @@ const { curator, spring, dubbo } = ENTRY_FORMATS;
 /** Dubbo's interface-level discovery uses percent-encoded URLs as node names. */
 const ENCODED_URL = /^\w+%3A%2F%2F/;
 
+/** An IPv4 address, `host:port` or a JSON port field, which tells an instance from a lock or a marker. */
+const ADDRESS = /\b\d{1,3}(\.\d{1,3}){3}\b|[\w\]](?<![\sT":+]\d\d):\d{2,5}\b(?!:)|port"\s?:/i;
+
 /**
  * Chooses the format that a folder's consumers read, from the entries that its applications wrote.
  * @param former the last choice that was not assumed; it outlasts the migration of the folder's last application
@@ -43,13 +46,18 @@ export function chooseFormat(
   const candidates = [former, ...own, isFormatGiven ? configured : undefined];
   const established = candidates.find((one) => one !== undefined && isAllowed(mirrored, one));
   const used = formatsIn(configured, foreign);
+  // The mirror's own entries in the default format prove nothing, because they may stem from an assumption.
+  const isProven = isFormatGiven || former !== undefined || established !== configured;
   // A stray entry must not remove the instances that consumers already depend on.
-  if (established !== undefined && (used.size === 0 || used.has(established)))
+  if (established !== undefined && (used.has(established) || (used.size === 0 && isProven)))
     return { format: established };
   if (used.size > 0) return chooseAmong(mirrored, used);
-  if (names.length === 0) return { format: configured, isAssumed: true };
+  const unknown = names.find(
+    (name) => established === undefined || ADDRESS.test(`${name} ${foreign.get(name)}`),
+  );
+  if (unknown === undefined) return { format: configured, isAssumed: true };
   return {
-    refusal: `${path}/${names[0]} has an unknown format; check the path, or set --format if that entry is not an instance`,
+    refusal: `${path}/${unknown} has an unknown format; check the path, or set --format if that entry is not an instance`,
   };
 }
 

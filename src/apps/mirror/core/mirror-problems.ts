@@ -16,19 +16,24 @@ export interface MirrorProblem {
   readonly message: string;
 }
 
-export function importProblems(from: MirroredService, entries: StoredEntries): MirrorProblem[] {
-  const read = new Map(foreignEntries(from, entries).map((entry) => [entry.name, entry]));
+export function unreadableEntries(from: MirroredService, entries: StoredEntries): MirrorProblem[] {
+  const read = new Set(foreignEntries(from, entries).map(({ name }) => name));
   return [...entries.keys()]
-    .filter((name) => !isMirrorEntry(name))
-    .flatMap((name) => {
-      const entry = read.get(name);
-      return problemsAt(`${from.path}/${name}`, [
-        entry === undefined && "cannot read this entry as an instance, so it is not imported",
-        entry?.omittedKeys &&
-          `metadata that exceeds the limits of labels is not imported: ${entry.omittedKeys.join(", ")}`,
-        entry?.isTls && "this instance accepts only TLS, so callers in Weir must use TLS too",
-      ]);
-    });
+    .filter((name) => !isMirrorEntry(name) && !read.has(name))
+    .map((name) => ({
+      path: `${from.path}/${name}`,
+      message: "cannot read this entry as an instance, so it is not imported",
+    }));
+}
+
+export function importProblems(from: MirroredService, entries: StoredEntries): MirrorProblem[] {
+  return foreignEntries(from, entries).flatMap(({ name, omittedKeys, isTls }) =>
+    problemsAt(`${from.path}/${name}`, [
+      omittedKeys &&
+        `metadata that exceeds the limits of labels is not imported: ${omittedKeys.join(", ")}`,
+      isTls && "this instance accepts only TLS, so callers in Weir must use TLS too",
+    ]),
+  );
 }
 
 export function exportProblems(
