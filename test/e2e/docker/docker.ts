@@ -12,7 +12,7 @@ import {
   GUARANTEES_UNDER_LOAD,
   waitForInstances,
 } from "./guarantees.ts";
-import { CONTROL_PLANE, type Hosts, prepareHosts } from "./hosts.ts";
+import { CONTROL_PLANE, type Hosts, prepareHosts, type Shell } from "./hosts.ts";
 import { Load } from "./load.ts";
 
 const DEPLOYS = 20;
@@ -78,7 +78,22 @@ async function followPage({ example, second }: Hosts, say: Say): Promise<void> {
     await example.run(`${page.get("tokens")}${page.get("secured-host")}`),
     /web called orders on/,
   );
+  await replaceCallerAndService(example, say);
   await example.run("docker compose down");
+}
+
+/** Replaces `web` and `orders` with one command, while the gateway receives POST requests. */
+async function replaceCallerAndService(example: Shell, say: Say): Promise<void> {
+  const output = await example.run(`
+    (for i in 1 2 3; do docker compose up --wait --force-recreate >&2; sleep 3; done) & deploys=$!
+    while kill -0 $deploys; do curl -sS -d order http://127.0.0.1:8000/ 2>&1 & sleep 0.1; done
+    wait $deploys; wait`);
+  const responses = output.split("\n");
+  assert.deepEqual(
+    responses.filter((line) => !line.startsWith("web called orders on")),
+    [],
+  );
+  say(`three deploys of a service with its caller lost none of ${responses.length} requests`);
 }
 
 async function checkGuarantees(hosts: Hosts, say: Say): Promise<RunOutcome> {

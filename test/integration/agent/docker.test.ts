@@ -285,6 +285,48 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     await stopped;
   });
 
+  test("keeps a service until the caller that the same deploy replaces has drained, and warns about depends_on [full]", async () => {
+    const { cluster, engine, web, run, call, lists } = await aDockerHost();
+    const inProject = (service: string, name: string, dependsOn = "") => {
+      const compose = Object.entries({ project: "shop", service: name, depends_on: dependsOn });
+      const labels = compose.map(([key, value]) => [`com.docker.compose.${key}`, value]);
+      return Object.fromEntries([...labels, ["service", service]]);
+    };
+    const arrived = Promise.withResolvers<ServerResponse>();
+    const called = await run("called", 3, { labels: inProject("staging/orders", "back") });
+    const labels = inProject(
+      "orders",
+      "front",
+      "db:service_started:false,back:service_started:false",
+    );
+    const caller = await run("caller", 4, {
+      labels,
+      listener: ({ method }, response) =>
+        method === "POST" ? arrived.resolve(response) : response.end(),
+    });
+    const expected = "200 called spiffe://weir/ns/default/svc/orders";
+    await answers(() => call(caller, "orders.staging.weir"), expected);
+    await lists("caller healthy");
+    await waitUntil(async () => {
+      const check = await runWeirCheck(
+        "--server",
+        cluster.address,
+        "--identity",
+        cluster.operatorFolder,
+      );
+      expect(check.of("container-misconfigured")).toContain("depends_on for back,");
+    });
+    const inFlight = call(web);
+    const response = await arrived.promise;
+    engine.container("new", 5, labels).play("create");
+    called.play("announceStop");
+    caller.play("announceStop");
+    await lists("caller draining");
+    response.end(await call(caller, "orders.staging.weir"));
+    expect(await inFlight).toBe(`200 ${expected}`);
+    await waitUntil(() => expect([caller.signals, called.signals]).toEqual([[SIGTERM], [SIGTERM]]));
+  });
+
   test("fails a held request if Compose starts the replacement only after the caller has exited", async () => {
     const { engine, web, run, call } = await aDockerHost();
     const inProject = (service: string) => ({

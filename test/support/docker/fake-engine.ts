@@ -113,7 +113,10 @@ export class FakeEngine {
     const id = createHash("sha256").update(name).digest("hex");
     const address = `${this.prefix}.0.${host}`;
     const Labels = Object.fromEntries(
-      Object.entries(labels).map(([key, value]) => [`weir.mesh/${key}`, value]),
+      Object.entries(labels).map(([key, value]) => [
+        key.startsWith("com.docker.") ? key : `weir.mesh/${key}`,
+        value,
+      ]),
     );
     const signals: number[] = [];
     let startedAt = new Date(0);

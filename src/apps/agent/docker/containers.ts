@@ -1,6 +1,7 @@
 import type { Port } from "../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { DockerProblem } from "../../../shared/core/status-report.ts";
+import { ComposeDeploys } from "./compose-deploys.ts";
 import type { Container, SentSignal } from "./core/container.ts";
 import { groupCallersFirst } from "./core/stop-order.ts";
 import { isContainerAddress } from "./core/subnet.ts";
@@ -22,10 +23,12 @@ export class Containers {
   readonly #byAddress = new Map<string, ManagedContainer>();
   /** The calls that wait for their container, each with its source address. */
   readonly #waiting = new Map<() => void, string>();
+  readonly #deploys: ComposeDeploys;
   #isLeaving = false;
 
   constructor(deps: ContainerDependencies) {
     this.#deps = deps;
+    this.#deploys = new ComposeDeploys(deps, this.#byId);
   }
 
   /** @param container `undefined` if the container was removed */
@@ -44,7 +47,7 @@ export class Containers {
       return;
     }
     if (known === undefined && this.#isLeaving) return;
-    const managed = known ?? new ManagedContainer(container, this.#deps);
+    const managed = known ?? new ManagedContainer(container, this.#deps, this.#deploys);
     this.#byId.set(id, managed);
     void managed.update(container, signals);
     if (container.address !== "") this.#byAddress.set(container.address, managed);
@@ -104,7 +107,9 @@ export class Containers {
   }
 
   problems(): DockerProblem[] {
-    return [...this.#byId.values()].flatMap(({ problems }) => problems);
+    return [...this.#byId.values()]
+      .flatMap(({ problems }) => problems)
+      .concat(this.#deploys.problems());
   }
 
   /** Applies the agent's current settings to all containers. */
@@ -112,35 +117,8 @@ export class Containers {
     for (const managed of this.#byId.values()) void managed.update();
   }
 
-  /**
-   * Fails the held requests that delay the replacement for which they wait. Such a request would keep its caller
-   * draining until the timeout, and all replaced services would be down for that long.
-   */
   breakDeadlocks(): void {
-    const { proxies } = this.#deps;
-    for (const { config } of proxies.all)
-      for (const called of proxies.calledBy(config.program))
-        if (called.heldCount > 0 && this.#blocksReplacement(config.program, called.key))
-          called.holdGeneration += 1;
-  }
-
-  #blocksReplacement(caller: ServiceKey, called: ServiceKey): boolean {
-    const containersOf = (service: ServiceKey, state: Container["state"]): ManagedContainer[] =>
-      [...this.#byId.values()].filter(
-        ({ membership, container }) =>
-          membership?.service === service && container.state === state && !container.isOneOff,
-      );
-    if (containersOf(called, "running").length > 0) return this.#isLeaving;
-    // Compose starts the created containers of a project only after all of the replaced containers have exited.
-    const callers = containersOf(caller, "running");
-    return (
-      callers.length > 0 &&
-      containersOf(called, "created").some(
-        ({ container: { project } }) =>
-          project !== undefined &&
-          callers.every((one) => one.isStopping && one.container.project === project),
-      )
-    );
+    this.#deploys.breakDeadlocks(this.#isLeaving);
   }
 
   /** Drains and deregisters all containers, which can still make calls. */

@@ -30,6 +30,10 @@ export interface ContainerDependencies {
   config(): DockerConfig;
 }
 
+interface StopOrder {
+  waitForCallers(called: ManagedContainer, drainMs: number): Promise<void>;
+}
+
 interface Registration {
   readonly proxy: ServiceProxy;
   readonly startedAtMs: number;
@@ -45,6 +49,7 @@ export class ManagedContainer {
   membership: Membership | undefined;
   problems: readonly DockerProblem[] = [];
   readonly #deps: ContainerDependencies;
+  readonly #order: StopOrder;
   readonly #steps = new SerialQueue();
   #signals: readonly SentSignal[] = [];
   #registration: Registration | undefined;
@@ -57,7 +62,8 @@ export class ManagedContainer {
   #cancelReview: (() => void) | undefined;
   #cancelDeadline: (() => void) | undefined;
 
-  constructor(container: Container, deps: ContainerDependencies) {
+  constructor(container: Container, deps: ContainerDependencies, order: StopOrder) {
+    this.#order = order;
     this.container = container;
     this.#deps = deps;
   }
@@ -121,10 +127,12 @@ export class ManagedContainer {
     const { clock, proxies } = this.#deps;
     const known = this.#registration;
     if (known && (known.exited.signal.aborted || known.local.key !== this.wantedInstance()?.key)) {
-      const drainMs = (this.#stop()?.drainUntilMs ?? Number.POSITIVE_INFINITY) - clock.wallMs();
+      const drainMs = (): number =>
+        (this.#stop()?.drainUntilMs ?? Number.POSITIVE_INFINITY) - clock.wallMs();
+      if (this.awaitsStopSignal) await this.#order.waitForCallers(this, drainMs());
       await known.proxy.withdraw(
         known.local.key,
-        Math.min(drainMs, this.#maxDrainMs),
+        Math.min(drainMs(), this.#maxDrainMs),
         known.exited.signal,
       );
       this.#registration = undefined;
@@ -163,6 +171,15 @@ export class ManagedContainer {
     const isServing =
       this.container.address !== "" && !this.#isLeaving && this.#stop() === undefined;
     return isServing ? this.membership?.local : undefined;
+  }
+
+  get isRegistered(): boolean {
+    return this.#registration !== undefined;
+  }
+
+  /** Whether Docker is stopping the container, but the application can keep serving until the agent signals it. */
+  get awaitsStopSignal(): boolean {
+    return this.#stop()?.owedSignal !== undefined && !this.#isLeaving;
   }
 
   get isStopping(): boolean {

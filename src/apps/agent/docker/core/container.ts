@@ -16,6 +16,9 @@ export interface Container {
   readonly isOneOff: boolean;
   /** The container's Compose project, if it has one. */
   readonly project: string | undefined;
+  /** The container's service in its Compose file, and the services in its `depends_on`. */
+  readonly composeService: string | undefined;
+  readonly dependsOn: readonly string[];
   /** When the container last got an address on the bridge, if the agent has seen that event. */
   readonly connectedAtMs?: number | undefined;
   /** The address on the bridge; `""` while the container has none. */

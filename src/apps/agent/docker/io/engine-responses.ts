@@ -162,6 +162,9 @@ export function toContainer(
     sharesBridgeAddress:
       state === "running" && owner?.NetworkSettings.Networks?.[NETWORK_NAME] !== undefined,
     project: Config.Labels["com.docker.compose.project"],
+    composeService: Config.Labels["com.docker.compose.service"],
+    // Each entry has the form SERVICE:CONDITION:RESTART.
+    dependsOn: Config.Labels["com.docker.compose.depends_on"]?.match(/(?<=^|,)[^:,]+/g) ?? [],
     isOneOff: Config.Labels["com.docker.compose.oneoff"] === "True",
     address: (state === "running" && endpoint?.IPAddress) || "",
     labels: weirLabels(Config.Labels),
