@@ -171,3 +171,32 @@ test("an entry in an assumed format is withdrawn when an instance of an unknown 
   expect([...entries.keys()]).toEqual(["x"]);
   expect(warnings.join()).toMatch(/cannot read.*refusing to write/);
 });
+
+test("a drain is held until Kratos' clients have another instance of the same scheme", async () => {
+  const { mirror, entries, list, isHeldAfter } = aMirror({}, ENTRY_FORMATS.kratos);
+  entries.set("x", RECORDED_ENTRIES.kratos.value);
+  mirror.endpointsChanged([SERVING]);
+  await list();
+  await list();
+  mirror.endpointsChanged([DRAINING]);
+  await list();
+  expect([entries.has("weir:a"), isHeldAfter(100_000)]).toEqual([false, true]);
+  entries.set("y", RECORDED_ENTRIES.kratos.value.replace("grpc://", "http://"));
+  await list();
+  expect(isHeldAfter(2_000)).toBe(false);
+});
+
+test("an instance that is replaced under its id is held until its address is no longer listed", async () => {
+  const { mirror, list, isHeldAfter } = aMirror();
+  mirror.endpointsChanged([SERVING]);
+  await list();
+  await list();
+  const registrationId = "next" as Endpoint["registrationId"];
+  mirror.endpointsChanged([
+    { ...SERVING, registrationId, address: { kind: "ip", value: "127.0.0.2" } },
+  ]);
+  expect(isHeldAfter(100_000)).toBe(true);
+  await list();
+  await list();
+  expect(isHeldAfter(2_000)).toBe(false);
+});

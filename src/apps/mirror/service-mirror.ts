@@ -33,6 +33,7 @@ import {
   mirroredContentKey,
   type StoredEntries,
 } from "./core/mirrored-service.ts";
+import { RetainedLists } from "./core/retained-lists.ts";
 import { type ServiceMigrationProgress, serviceMigrationProgress } from "./core/service-move.ts";
 import type { EntryFormat } from "./core/stored-instance.ts";
 import type { StoreSession } from "./entry-store.ts";
@@ -66,6 +67,7 @@ export interface ServiceMirrorOptions {
 export class ServiceMirror {
   readonly mirrored: MirroredService;
   readonly holds = new DrainHolds();
+  readonly #retained = new RetainedLists();
   readonly #options: ServiceMirrorOptions;
   readonly #toStore: MirrorRunner;
   readonly #toWeir: MirrorRunner;
@@ -225,6 +227,7 @@ export class ServiceMirror {
         ...(direction === "from" ? [] : exportProblems(mirrored, choice, endpoints)),
       ]);
       const { format } = choice;
+      this.#retained.update(this.#format ?? mirrored.format, entries);
       // A refusal also withdraws earlier entries, because the consumers may be unable to read them.
       this.#values =
         format === undefined
@@ -269,10 +272,14 @@ export class ServiceMirror {
     const nowMs = clock.nowMs();
     for (const [name, untilMs] of this.#unseenWrites)
       if (untilMs <= nowMs) this.#unseenWrites.delete(name);
-    const isListed: ListingCheck = (endpoint) => {
+    const isListed: ListingCheck = (endpoint, isIdReused) => {
       if (!this.#isCurrent || this.#entries === undefined) return undefined;
       this.#isListed ??= listingCheck(mirrored, this.#entries);
-      return this.#unseenWrites.has(`${mirrored.mark}${endpoint.id}`) || this.#isListed(endpoint);
+      return (
+        this.#unseenWrites.has(`${mirrored.mark}${endpoint.id}`) ||
+        this.#isListed(endpoint, isIdReused) ||
+        this.#retained.has(endpoint)
+      );
     };
     if (this.#endpoints !== undefined)
       onHolds(this.holds.update(this.#endpoints, isListed, this.#clientCacheMs, nowMs));

@@ -1,6 +1,8 @@
 import { choosePort, protocolToUse, type TrafficKind } from "../../routing/core/port-choice.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
+import type { EndpointTls } from "../../shared/core/mesh-tls.ts";
+import { isImportedTlsPort } from "../../shared/core/mirrored-instance.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { Transport } from "./transport.ts";
 
@@ -12,6 +14,9 @@ export function poolKey(service: ServiceKey, id: string, registrationId: string)
   // Unlike a template, `join` gives a flat string, which a Map compares without a call into the runtime.
   return [service, id, registrationId].join("/");
 }
+
+/** Verifies the endpoint's address against the system's CAs. */
+const DEFAULT_TLS: EndpointTls = { kind: "backend" };
 
 type CachedTarget = AttemptTarget & {
   readonly transportVersion: number;
@@ -42,7 +47,9 @@ export function attemptTargetOf(
   if (port === undefined) return undefined;
   const key = poolKey(service, endpoint.id, endpoint.registrationId);
   const protocol = protocolToUse(port, traffic);
-  const tls = transport.tlsOf(endpoint, port);
+  // A TCP caller performs its own TLS handshake, which must not be wrapped in a second one.
+  const needsTls = traffic !== "tcp" && isImportedTlsPort(endpoint, port);
+  const tls = transport.tlsOf(endpoint, port) ?? (needsTls ? DEFAULT_TLS : undefined);
   const { address } = endpoint;
   const target = {
     address,

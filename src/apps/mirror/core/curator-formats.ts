@@ -1,4 +1,5 @@
 import { DEFAULT_WEIGHT, type Port } from "../../../shared/core/instance.ts";
+import { SECURE_PORT } from "../../../shared/core/mirrored-instance.ts";
 import {
   type EntryFormat,
   isObject,
@@ -8,7 +9,6 @@ import {
   labelsToExport,
   readMetadata,
   readWeight,
-  SECURE_PORT,
   type StoredInstance,
   validHostPort,
   WATCHING_CLIENT_MS,

@@ -9,7 +9,7 @@ interface Hold {
 }
 
 /** Whether the external registry lists an endpoint; `undefined` while the mirror cannot read that registry. */
-export type ListingCheck = (endpoint: Endpoint) => boolean | undefined;
+export type ListingCheck = (endpoint: Endpoint, isIdReused?: boolean) => boolean | undefined;
 
 /** Limits the memory for removed endpoints during a long outage of the external registry. */
 const MAX_RETIRED = 1_000;
@@ -55,13 +55,14 @@ export class DrainHolds {
       const isReleased = unlistedSinceMs !== undefined && nowMs - unlistedSinceMs >= cacheMs;
       return { endpoint, unlistedSinceMs, isReleased };
     };
-    // If a present endpoint has a removed endpoint's id or address, the entry belongs to that successor.
-    const hasSuccessor = (one: Endpoint): boolean => entryKeys(one).some((key) => taken.has(key));
+    // An entry with a successor's address is the successor's. An entry with only its id may still have the old address.
+    const isStillListed = (one: Endpoint): boolean | undefined =>
+      !endpointAddressKeys(one).some((key) => taken.has(key)) && isListed(one, taken.has(one.id));
     const holds = [
       ...endpoints
         .filter(({ state }) => state === "draining")
         .map((one) => next(one, isListed(one))),
-      ...retired.map((one) => next(one, !hasSuccessor(one) && isListed(one))),
+      ...retired.map((one) => next(one, isStillListed(one))),
     ];
     this.#holds = new Map(holds.map((hold) => [hold.endpoint.registrationId, hold]));
     this.#endpoints = endpoints;

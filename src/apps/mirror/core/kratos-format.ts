@@ -4,12 +4,12 @@ import {
   type Port,
   type Protocol,
 } from "../../../shared/core/instance.ts";
+import { isTlsPort } from "../../../shared/core/mirrored-instance.ts";
 import {
   addressOf,
   type EntryFormat,
   type InstanceHostPort,
   isObject,
-  isTlsPort,
   jsonObject,
   labelsToExport,
   parseStoredHostPort,
@@ -33,6 +33,8 @@ export const KRATOS_FORMAT: EntryFormat = {
   traffic: "grpc",
   prefix: "",
   clientCacheMs: WATCHING_CLIENT_MS,
+  // Source: transport/grpc/resolver/discovery and transport/http/resolver.go.
+  isEmptyListIgnored: true,
   read(value) {
     const { endpoints, metadata, version } = jsonObject(value) ?? {};
     const parsed = (Array.isArray(endpoints) ? endpoints : []).flatMap(parseEndpoint);

@@ -31,7 +31,8 @@ export function importProblems(from: MirroredService, entries: StoredEntries): M
     problemsAt(`${from.path}/${name}`, [
       omittedKeys &&
         `metadata that exceeds the limits of labels is not imported: ${omittedKeys.join(", ")}`,
-      isTls && "this instance accepts only TLS, so callers in Weir must use TLS too",
+      isTls &&
+        "this instance accepts only TLS; its service needs a BackendTls for a private CA, for Envoy, and for agents of earlier releases",
     ]),
   );
 }

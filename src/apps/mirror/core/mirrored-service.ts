@@ -9,6 +9,11 @@ import {
   NO_LOCALITY,
   type Port,
 } from "../../../shared/core/instance.ts";
+import {
+  isTlsPort,
+  MIRRORED_FROM_KEY,
+  SECURE_PORT,
+} from "../../../shared/core/mirrored-instance.ts";
 import { type InstanceId, isInstanceId, type RegistrationId } from "../../../shared/core/names.ts";
 import { MAX_LEASE_MS, MAX_WEIGHT } from "../../../shared/core/validate-instance.ts";
 import { ENTRY_FORMATS, MIRROR_ENTRY_PREFIX, recognizeFormat } from "./entry-formats.ts";
@@ -16,14 +21,9 @@ import {
   addressOf,
   type EntryFormat,
   type InstanceHostPort,
-  isTlsPort,
   portNumbersOf,
-  SECURE_PORT,
   type StoredInstance,
 } from "./stored-instance.ts";
-
-/** The metadata key that marks an instance imported from an external registry. Its value names the source. */
-export const MIRRORED_FROM_KEY = "mirrored-from";
 
 /**
  * The metadata key for an imported weight other than the default. An endpoint's own weight cannot show a change in the
@@ -139,15 +139,15 @@ export function mirroredContentKey({
 export function listingCheck(
   { format, mark }: MirroredService,
   entries: StoredEntries,
-): (endpoint: Endpoint) => boolean {
+): (endpoint: Endpoint, isIdReused?: boolean) => boolean {
   const addresses = new Set(
     [...entries].flatMap(([name, value]) => {
       const entry = recognizeFormat(format, name, value)?.read(value);
       return entry === undefined || entry.isDown ? [] : entryAddressKeys(entry);
     }),
   );
-  return (endpoint) =>
-    entries.has(`${mark}${endpoint.id}`) ||
+  return (endpoint, isIdReused) =>
+    (!isIdReused && entries.has(`${mark}${endpoint.id}`)) ||
     endpointAddressKeys(endpoint).some((key) => addresses.has(key));
 }
 

@@ -15,9 +15,6 @@ import {
   MAX_METADATA_VALUE_BYTES,
 } from "../../../shared/core/validate-metadata.ts";
 
-/** The name of an HTTP port that accepts only TLS. Weir uses the same name for Eureka clients. */
-export const SECURE_PORT = "https";
-
 /** The time in which a client that watches its registry applies a change and finishes short calls. */
 export const WATCHING_CLIENT_MS = 2_000;
 
@@ -54,6 +51,8 @@ export interface EntryFormat {
   readonly isSoleFormat?: boolean;
   /** Whether `isDown` is a running application's own decision, and never the leftover of an earlier process. */
   readonly isDownDeliberate?: boolean;
+  /** Whether clients keep their last instances when the list becomes empty. */
+  readonly isEmptyListIgnored?: boolean;
   /** The type of traffic that the registry's clients send. */
   readonly traffic: TrafficKind;
   /** The prefix that all entry names must have. */
@@ -84,10 +83,6 @@ export function validHostPort(host: unknown, port: unknown): InstanceHostPort | 
 
 export function isPortNumber(port: unknown): port is number {
   return typeof port === "number" && Number.isInteger(port) && port >= 1 && port <= 65_535;
-}
-
-export function isTlsPort({ name }: Port): boolean {
-  return name === SECURE_PORT || name === "grpcs";
 }
 
 export function portNumbersOf({ port, ports = [] }: StoredInstance): number[] {
