@@ -248,7 +248,6 @@ export class XdsTopics {
     const backends = rules === undefined ? [] : splitOfRule(rules, split).backends;
     const assignment = endpointAssignmentOf(endpoints, {
       traffic: isProxy ? TRAFFIC[protocol] : "grpc",
-      hasBackendTls: isProxy && clusterTlsOf(view, undefined).backend !== undefined,
       port,
       weighsLocalities: !isProxy && policy !== "source_hash",
       keepsSessions: session === undefined ? undefined : sessions.follow(view, sessionDrainMs),

@@ -79,14 +79,3 @@ test("clients that support endpoint weights get one locality with per-endpoint w
   expect(group?.weight).toBe(1);
   expect(group?.members.map(({ weight }) => weight)).toEqual([100, 300]);
 });
-
-test("an imported TLS port is not listed for a client that would send plaintext", () => {
-  const secure: Endpoint = {
-    ...endpoint("10.0.0.1"),
-    ports: [{ name: "grpcs", port: 443, protocol: "grpc" }],
-    metadata: new Map([["mirrored-from", "etcd:shop"]]),
-  };
-  const count = (rules: Partial<AssignmentRules>): number =>
-    endpointAssignmentOf([secure], { ...RULES, ...rules }).groups.length;
-  expect([count({}), count({ hasBackendTls: true }), count({ traffic: "tcp" })]).toEqual([0, 1, 0]);
-});

@@ -10,7 +10,6 @@ import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { hash32 } from "../../../../shared/core/hash.ts";
 import type { Address, Locality } from "../../../../shared/core/instance.ts";
 import { speaksMeshTls } from "../../../../shared/core/mesh-tls.ts";
-import { isImportedTlsPort } from "../../../../shared/core/mirrored-instance.ts";
 import type { InstanceId, RegistrationId } from "../../../../shared/core/names.ts";
 
 export interface EndpointGroup {
@@ -45,8 +44,6 @@ export interface AssignmentRules {
    * ignore endpoint weights, but honour locality weights.
    */
   readonly weighsLocalities: boolean;
-  /** Whether the client uses TLS for endpoints outside the mesh. */
-  readonly hasBackendTls?: boolean;
   /** Whether sessions stay at an endpoint that gets no new requests. Default: the client keeps no sessions. */
   readonly keepsSessions?: ((endpoint: Endpoint) => boolean) | undefined;
   /** Whether a rollout has removed the endpoint from the split. It may stay listed for its existing sessions. */
@@ -149,8 +146,6 @@ function memberOf(endpoint: Endpoint, rules: AssignmentRules): GroupMember | und
   const port = choosePort(endpoint.ports, rules.traffic, rules.port);
   const address = rules.addressOf(endpoint.address);
   if (port === undefined || address === undefined) return undefined;
-  // The client would send plaintext, because routes lead HTTP requests even to a cluster of TCP ports.
-  if (!rules.hasBackendTls && isImportedTlsPort(endpoint, port)) return undefined;
   const member = {
     id: endpoint.id,
     address,
