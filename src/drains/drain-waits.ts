@@ -11,6 +11,7 @@ import type {
   PendingAgentsAnswer,
   PendingAgentsQuery,
 } from "../discovery/core/drain-state/drain-question.ts";
+import type { EndpointFilter, ServiceView } from "../discovery/core/service-view.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { Registry } from "../registry/core/registry.ts";
 import type { Peers } from "../replication/peers.ts";
@@ -44,6 +45,8 @@ export interface DrainWaiterOptions {
   readonly settlesAtMs: number;
   /** The other replicas: a drain waits for their agents as well. */
   readonly peers: Peers;
+  /** Selects the endpoints of a service that agents may call; `undefined` if they may call all. */
+  readonly allowedEndpoints: (view: ServiceView) => EndpointFilter | undefined;
   readonly delivery: {
     servicesOf(key: DeliveryQuestion["resource"]["key"]): readonly ServiceKey[];
     pending(resource: DeliveryQuestion["resource"], replicaId: string): PendingAgent[];
@@ -148,7 +151,7 @@ export class DrainWaiter {
       replicaId,
       settlesInMs: this.#settlesInMs(),
       hasEnded,
-      otherSince: view?.otherSince(instanceId),
+      otherSince: view?.otherSince(instanceId, this.#options.allowedEndpoints(view)),
       outSince: view?.outSince(question) ?? endedSince,
     });
   }

@@ -7,7 +7,9 @@ import {
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import type { ControlPlane } from "../apps/control-plane/start.ts";
+import { withMeshTlsMark } from "../shared/core/mesh-tls.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
+import type { ClusterTrust } from "../shared/core/trust.ts";
 import type { DrainResult } from "./drain-waits.ts";
 
 let clock: FakeClock;
@@ -167,6 +169,23 @@ describe("a drain", () => {
     agent.ack();
     await settlePromises();
     expect(box.answer?.outcome).toBe("safe");
+  });
+
+  test("in strict mode, a plaintext instance does not replace an instance with mutual TLS", async () => {
+    let trust: ClusterTrust | undefined;
+    plane = aControlPlane(clock, { trust: () => trust });
+    clock.advance(10);
+    const metadata = withMeshTlsMark(new Map());
+    plane.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never, metadata }));
+    plane.replica.register(aRegisterInput({ id: "b", registrationId: "rb" as never }));
+    const agent = new TestAgent(plane, "agent").watch();
+    await drain(0);
+    agent.ack();
+    agent.inFlight("a", "ra", 0);
+    trust = { mode: "strict", trustDomain: "weir" } as ClusterTrust;
+    expect(reasons((await drain(0)).answer)).toEqual(["cp last-endpoint"]);
+    trust = { ...trust, mode: "permissive" };
+    expect((await drain(0)).answer?.outcome).toBe("safe");
   });
 
   test("if the instance is evicted during a drain, the drain waits only for agents with requests in flight", async () => {

@@ -48,6 +48,7 @@ import { Resources } from "./resources/resources.ts";
 import { StoreHealth } from "./resources/store-health.ts";
 import { hasSeenPosition, storePositions } from "./resources/store-position.ts";
 import { followRights } from "./rights/follow-rights.ts";
+import { transportRulesOf } from "./service-access/transport-rules.ts";
 import { StatusReports } from "./status/status-reports.ts";
 import { MeshTraffic, type TrafficPeers } from "./traffic/traffic.ts";
 
@@ -163,7 +164,10 @@ export function assembleReplica(
   const operatorDrains = new DrainRecorder(registry, peers);
   const { records } = registry;
   const waits = { clock, discovery, registry: records, replicaId, settlesAtMs, peers, delivery };
-  const drains = new DrainWaiter(waits);
+  const drains = new DrainWaiter({
+    ...waits,
+    allowedEndpoints: (view) => transportRulesOf(view.resources, options.trust?.()?.mode).isAllowed,
+  });
   const operations = { registry, sessions, discovery, renewals, operatorDrains, drains };
   const replica = new RegistryReplica({ clock: sharedClock, peers, contact, ...operations });
   return {

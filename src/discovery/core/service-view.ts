@@ -26,6 +26,8 @@ const MAX_SNAPSHOT_EVICTIONS = 32;
 /** An upper bound on the encoded size of one removal. */
 const MAX_REMOVAL_BYTES = 512;
 
+export type EndpointFilter = (endpoint: Endpoint) => boolean;
+
 interface Versioned<T> {
   readonly item: T;
   readonly version: number;
@@ -59,7 +61,12 @@ export class ServiceView {
   /** The oldest version from which a delta can be computed. */
   #floor = 0;
   #otherSince:
-    | { readonly id: InstanceId; readonly atVersion: number; readonly since: number | undefined }
+    | {
+        readonly id: InstanceId;
+        readonly atVersion: number;
+        readonly canReplace: EndpointFilter | undefined;
+        readonly since: number | undefined;
+      }
     | undefined;
   /** The digest's sum. A typed array wraps at 64 bits automatically and avoids allocating intermediate sums. */
   readonly #hashSum = new BigUint64Array(1);
@@ -82,13 +89,20 @@ export class ServiceView {
     return { count: this.#endpoints.size, sum: this.#hashSum[0] ?? 0n };
   }
 
-  /** Returns the version since which agents know a usable endpoint other than `id`; `undefined` if there is none. */
-  otherSince(id: InstanceId): number | undefined {
+  /**
+   * Returns the version since which agents know a usable endpoint other than `id`; `undefined` if there is none.
+   * @param isAllowed selects the endpoints that agents may call. Default: all.
+   */
+  otherSince(id: InstanceId, isAllowed?: EndpointFilter): number | undefined {
+    const own = this.#endpoints.get(id);
+    // An endpoint that agents may not call has only callers to which the restriction does not apply.
+    const canReplace = own !== undefined && isAllowed?.(own) ? isAllowed : undefined;
     const known = this.#otherSince;
     // Cached, because every acknowledgement calls this method, usually with no change in between.
-    if (known?.id === id && known.atVersion === this.version) return known.since;
-    const since = this.#findOther(id);
-    this.#otherSince = { id, atVersion: this.version, since };
+    if (known?.id === id && known.atVersion === this.version && known.canReplace === canReplace)
+      return known.since;
+    const since = this.#findOther(id, canReplace);
+    this.#otherSince = { id, atVersion: this.version, canReplace, since };
     return since;
   }
 
@@ -125,11 +139,12 @@ export class ServiceView {
     return new Set([...removed, ...draining]);
   }
 
-  #findOther(id: InstanceId): number | undefined {
+  #findOther(id: InstanceId, canReplace: EndpointFilter = () => true): number | undefined {
     const others = new Set<InstanceId>();
     for (const endpoint of this.#endpoints.values()) {
       const isUsable = endpoint.state === "healthy" || endpoint.state === "suspect";
-      if (endpoint.id !== id && isUsable && endpoint.weight > 0) others.add(endpoint.id);
+      if (endpoint.id !== id && isUsable && endpoint.weight > 0 && canReplace(endpoint))
+        others.add(endpoint.id);
     }
     if (others.size === 0) return undefined;
     let version: number | undefined;

@@ -8,6 +8,8 @@ interface TransportRules {
   readonly access: ReturnType<typeof readAccessSpec>;
   readonly isIsolated: boolean;
   readonly isStrict: boolean;
+  /** Selects the endpoints that agents may call; `undefined` if they may call all. */
+  readonly isAllowed: ((endpoint: Endpoint) => boolean) | undefined;
   /** Whether requests to an endpoint would cross the network without TLS. */
   isPlaintext(endpoint: Endpoint): boolean;
 }
@@ -24,11 +26,16 @@ export function transportRulesOf(
     resources?.find(({ kind }) => kind === wanted)?.spec;
   const access = readAccessSpec(deliveredAccess(resources).ofService);
   const isBackend = specOf(BACKEND_TLS_KIND) !== undefined;
+  const isStrict = meshMode !== undefined && (access?.mode ?? meshMode) === "strict";
   return {
     access,
     isIsolated: specOf(NAMESPACE_ACCESS_KIND) !== undefined,
-    isStrict: meshMode !== undefined && (access?.mode ?? meshMode) === "strict",
-    isPlaintext: (endpoint) =>
-      !isBackend && !speaksMeshTls(endpoint) && endpoint.address.kind !== "unix",
+    isStrict,
+    isAllowed: isStrict && !isBackend ? isProtected : undefined,
+    isPlaintext: (endpoint) => !isBackend && !isProtected(endpoint),
   };
+}
+
+function isProtected(endpoint: Endpoint): boolean {
+  return speaksMeshTls(endpoint) || endpoint.address.kind === "unix";
 }
