@@ -4,9 +4,12 @@ import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { anInstance } from "../../../test/support/registry/builders.ts";
 import { RECORDED_ENTRIES } from "../../../test/support/third-party/recorded-entries.ts";
 import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
+import { inboundLabels } from "../../proxy/inbound-address.ts";
+import { withAgentLabels } from "../../shared/core/agent-labels.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { ClientCacheWait } from "./client-cache-wait.ts";
 import { ENTRY_FORMATS } from "./core/entry-formats.ts";
+import { instancesToImport } from "./core/mirrored-service.ts";
 import { ServiceMirror, type ServiceMirrorOptions } from "./service-mirror.ts";
 
 const SERVING: Endpoint = {
@@ -199,4 +202,77 @@ test("an instance that is replaced under its id is held until its address is no 
   await list();
   await list();
   expect(isHeldAfter(2_000)).toBe(false);
+});
+
+const BEHIND_AGENT: Endpoint = {
+  ...SERVING,
+  ports: [{ name: "http", port: 18_080, protocol: "http1" }],
+  metadata: withAgentLabels(
+    new Map(),
+    inboundLabels({ inbound: {}, instance: SERVING, enforcesAccess: true } as never),
+  ),
+};
+
+test.each([
+  ["strict", "Access", {}, "mode: permissive"],
+  ["strict", "Access", { mode: "permissive" }, undefined],
+  ["permissive", "Access", { mode: "strict" }, "mode: permissive"],
+  ["permissive", "Access", { allow: [{ callers: ["*"] }] }, "add a rule"],
+  ["permissive", "Access", { allow: [], audit: true }, undefined],
+  ["permissive", "Access", { allow: [{ anonymous: true }] }, undefined],
+  ["permissive", "NamespaceAccess", { allow: [{ anonymous: false }] }, "add an exception"],
+])(
+  "an inbound port is exported only if it admits anonymous callers: %s mesh, %s %j",
+  async (mode, kind, spec, advice) => {
+    const { mirror, entries, warnings, list } = aMirror();
+    mirror.resourcesChanged([{ kind, spec: JSON.stringify(spec), revision: 1 }]);
+    mirror.endpointsChanged([BEHIND_AGENT]);
+    await list();
+    expect(entries.size).toBe(0);
+    mirror.meshModeRead(mode);
+    await list();
+    expect(entries.has("weir:a")).toBe(advice === undefined);
+    expect(warnings.filter((line) => line.includes("refusing"))).toEqual(
+      advice ? [expect.stringContaining(advice)] : [],
+    );
+  },
+);
+
+test("the own entry of an application behind an agent is not duplicated, and holds its drain", async () => {
+  const { mirror, entries, list, isHeldAfter } = aMirror();
+  entries.set("own", '{"address":"127.0.0.1","port":80}');
+  mirror.meshModeRead("permissive");
+  mirror.endpointsChanged([BEHIND_AGENT]);
+  await list();
+  expect([...entries.keys()]).toEqual(["own"]);
+  expect(instancesToImport(mirror.mirrored, [BEHIND_AGENT], entries).size).toBe(0);
+  mirror.endpointsChanged([{ ...BEHIND_AGENT, state: "draining" }]);
+  expect(isHeldAfter(100_000)).toBe(true);
+});
+
+test("a removal reports a refusal of the control plane, and the entries of other mirrors", async () => {
+  const weir = { registry: { deregister: () => Promise.reject(new Error("denied")) } };
+  const { mirror, entries, list } = aMirror({
+    mirrored: { ...aMirror().mirror.mirrored, mark: "weir:default.typo:" },
+    isRemoval: true,
+    direction: "both",
+    registries: { weir: () => weir as never, store: () => undefined },
+  });
+  entries.set("weir:default.orders:a", "?").set("own", "?");
+  mirror.endpointsChanged([
+    { ...SERVING, metadata: new Map([["mirrored-from", "zookeeper:/shop"]]) },
+  ]);
+  await list();
+  expect(mirror.isRefusedByWeir).toBe(true);
+  expect(mirror.entriesOfOtherMirrors).toEqual(["/shop/weir:default.orders:a"]);
+});
+
+test("a Dubbo provider behind an inbound port is refused with the remedy", async () => {
+  const { mirror, entries, warnings, list } = aMirror();
+  const { value } = RECORDED_ENTRIES.dubbo;
+  const metadata = new Map(ENTRY_FORMATS.dubbo.read(value)?.metadata).set("weir-tls", "mesh");
+  entries.set("x", value);
+  mirror.endpointsChanged([{ ...SERVING, metadata }]);
+  await list();
+  expect(warnings).toContainEqual(expect.stringContaining("--inbound none"));
 });

@@ -12,9 +12,11 @@ import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { Instance } from "../../shared/core/instance.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../shared/core/names.ts";
+import type { DeliveredResource } from "../../shared/core/resource.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { ClientCacheWait } from "./client-cache-wait.ts";
+import { enforcesAccess, whyAnonymousIsRefused } from "./core/anonymous-access.ts";
 import { DrainHolds, type ListingCheck } from "./core/drain-holds.ts";
 import { chooseFormat, type FormatChoice } from "./core/format-choice.ts";
 import {
@@ -28,6 +30,7 @@ import {
   exportedEntries,
   importedEndpoints,
   instancesToImport,
+  isMirrorEntry,
   listingCheck,
   type MirroredService,
   mirroredContentKey,
@@ -84,6 +87,9 @@ export class ServiceMirror {
   readonly #unseenWrites = new Map<string, number>();
   /** Why the external registry refuses to list the folder. */
   #refusal: string | undefined;
+  #resources: readonly DeliveredResource[] | undefined;
+  /** The mesh's security mode; `undefined` until the control plane has reported it. */
+  #meshMode: string | undefined;
   #warnings: ReadonlySet<string> = new Set();
 
   constructor(options: ServiceMirrorOptions) {
@@ -97,6 +103,7 @@ export class ServiceMirror {
         name: `${registry} ${path}`,
         present: () => {
           const present = exportedEntries(mirrored, this.#entries ?? new Map());
+          if (this.needsMeshMode && this.#meshMode === undefined) return undefined;
           // A removal depends only on the registry that it removes from.
           return isRemoval && this.#isCurrent ? present : this.#inReach(present);
         },
@@ -130,6 +137,23 @@ export class ServiceMirror {
     this.#compare(true);
     // Renew immediately, because the previous mirror may have died minutes ago.
     if (isFirst) void this.renew();
+  }
+
+  resourcesChanged(resources: readonly DeliveredResource[] | undefined): void {
+    this.#resources = resources;
+    this.#compare(true);
+  }
+
+  meshModeRead(mode: string): void {
+    if (mode === this.#meshMode) return;
+    this.#meshMode = mode;
+    this.#compare(true);
+  }
+
+  /** Whether the mesh's security mode decides which instances are exported. */
+  get needsMeshMode(): boolean {
+    const { direction, isRemoval } = this.#options;
+    return !isRemoval && direction !== "from" && this.#endpoints?.some(enforcesAccess) === true;
   }
 
   entriesListed(entries: StoredEntries): void {
@@ -188,6 +212,20 @@ export class ServiceMirror {
     );
   }
 
+  /** Whether the control plane refuses to change each of the imported instances. */
+  get isRefusedByWeir(): boolean {
+    const names = [...this.#mirroredEndpoints().keys()];
+    return names.length > 0 && names.every((name) => this.#toWeir.problems.has(name));
+  }
+
+  /** The paths of the folder's entries that were mirrored for another service, namespace or mesh. */
+  get entriesOfOtherMirrors(): string[] {
+    const { mark, path } = this.mirrored;
+    return [...(this.#entries?.keys() ?? [])]
+      .filter((name) => isMirrorEntry(name) && !name.startsWith(mark))
+      .map((name) => `${path}/${name}`);
+  }
+
   /** The service's migration progress; `undefined` until both registries have listed the service. */
   get move(): ServiceMigrationProgress | undefined {
     const [endpoints, entries] = [this.#endpoints, this.#entries];
@@ -219,7 +257,9 @@ export class ServiceMirror {
   #compare(isGapless: boolean): void {
     const [endpoints, entries] = [this.#endpoints, this.#entries];
     if (endpoints !== undefined && entries !== undefined && !this.#options.isRemoval) {
-      const { mirrored, direction } = this.#options;
+      const { direction } = this.#options;
+      const accessRefusal = whyAnonymousIsRefused(this.#resources, this.#meshMode);
+      const mirrored = { ...this.mirrored, accessRefusal };
       const choice = this.#chooseFormat(entries);
       this.#warn([
         ...unreadableEntries(mirrored, entries),

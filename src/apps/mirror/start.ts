@@ -3,6 +3,7 @@ import { ControlPlaneClient } from "../../client/control-plane-client.ts";
 import { EndpointCache } from "../../client/endpoint-cache.ts";
 import type { EndpointWatch } from "../../client/endpoint-watch.ts";
 import { WatchedReplica } from "../../client/watched-replica.ts";
+import { errorMessage } from "../../shared/core/mesh-error.ts";
 import { mirrorAgentId } from "../../shared/core/mirror-agent-id.ts";
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { pause } from "../../shared/timing/pause.ts";
@@ -20,7 +21,7 @@ const CHECK_MS = 1_000;
 
 const REMOVED_CHECK_MS = 100;
 
-/** How long a removal waits for an unreachable control plane, or retries what the external registry refuses. */
+/** How long a removal waits for an unreachable control plane, or retries what a registry refuses. */
 const REMOVAL_PATIENCE_MS = 5_000;
 
 /** The renewal interval, which is a fifth of a mirrored instance's lease. */
@@ -38,6 +39,7 @@ export class Mirror {
   readonly #link: RegistryReconnector;
   readonly #replica: WatchedReplica;
   readonly #isRemoval: boolean;
+  #isReadingMode = false;
   #cancels: readonly (() => void)[] = [];
 
   /** @param task identifies the mirrors that can replace each other in a drain */
@@ -66,11 +68,17 @@ export class Mirror {
     const mirrorsOf = (key: ServiceKey) => byKey.get(key) ?? [];
     const mirrorOf = (folder: StoreFolder) =>
       this.#services.find(({ mirrored }) => mirrored === folder);
-    const services = new EndpointCache([...byKey.keys()], ({ key, set, isComplete }) => {
-      // An incomplete list may still lack existing instances.
-      if (!isComplete) return;
-      for (const one of mirrorsOf(key)) one.endpointsChanged(set.endpoints());
-    });
+    const services = new EndpointCache(
+      [...byKey.keys()],
+      ({ key, set, isComplete }) => {
+        // An incomplete list may still lack existing instances.
+        if (!isComplete) return;
+        for (const one of mirrorsOf(key)) one.endpointsChanged(set.endpoints());
+      },
+      ({ key, resources }) => {
+        for (const one of mirrorsOf(key)) one.resourcesChanged(resources);
+      },
+    );
     this.#watch = new ControlPlaneClient(config.servers, deps).watch(
       // The run id is constant, so that the goodbye of a removal also ends the wait for a stopped mirror.
       { agentId: mirrorAgentId(task), runId: "mirror", isDataPlane: !isRemoval },
@@ -108,6 +116,7 @@ export class Mirror {
     this.#link.start();
     this.#cancels = [
       this.#every(CHECK_MS, (service) => service.work()),
+      repeatEvery(this.#deps.clock, CHECK_MS, () => void this.#readMeshMode()),
       this.#every(RENEW_MS, (service) => void service.renew()),
     ];
   }
@@ -118,7 +127,7 @@ export class Mirror {
     return moves.length === this.#services.length ? moves : undefined;
   }
 
-  /** Waits until everything that mirrors wrote is removed. @returns false if the external registry refused a part */
+  /** Waits until everything that mirrors wrote is removed. @returns false if either registry refused a part */
   async removed(): Promise<boolean> {
     const { clock, log } = this.#deps;
     const patientUntilMs = clock.nowMs() + REMOVAL_PATIENCE_MS;
@@ -126,17 +135,23 @@ export class Mirror {
       const isLate = clock.nowMs() >= patientUntilMs;
       return (
         (one.isGoneFromStore || (isLate && one.isRefused)) &&
-        (one.isGoneFromWeir || (isLate && !this.#watch.state.isConnected))
+        (one.isGoneFromWeir || (isLate && (one.isRefusedByWeir || !this.#watch.state.isConnected)))
       );
     };
     while (!this.#services.every(isOver)) await pause(clock, REMOVED_CHECK_MS);
-    if (!this.#services.every((one) => one.isGoneFromWeir))
+    const entries = this.#services.flatMap((one) => one.entriesOfOtherMirrors);
+    if (entries.length > 0)
+      log.warn(
+        { entries },
+        "these entries remain, because they were mirrored with another service, namespace or --name",
+      );
+    if (!this.#services.every((one) => one.isGoneFromWeir || one.isRefusedByWeir))
       log.warn(
         {},
         "the control plane is unreachable; imported instances stay in Weir until their leases expire",
       );
     const paths = this.#services
-      .filter((one) => !one.isGoneFromStore)
+      .filter((one) => !one.isGoneFromStore || one.isRefusedByWeir)
       .map(({ mirrored }) => mirrored.path);
     if (paths.length > 0)
       log.error({ paths }, "could not remove the mirrored entries of these paths");
@@ -151,6 +166,23 @@ export class Mirror {
     if (this.#isRemoval) await this.#watch.stop();
     else this.#watch.abandon();
     this.#replica.close();
+  }
+
+  /** Polls the mode, because the watch does not carry it, and a mirror with a bearer token receives no trust updates. */
+  async #readMeshMode(): Promise<void> {
+    if (this.#isReadingMode || !this.#services.some((one) => one.needsMeshMode)) return;
+    this.#isReadingMode = true;
+    try {
+      const caller = await this.#replica.api?.rights.getCaller({});
+      if (caller !== undefined) for (const one of this.#services) one.meshModeRead(caller.mode);
+    } catch (error) {
+      this.#deps.log.warn(
+        { problem: errorMessage(error) },
+        "cannot read the mesh's security mode; trying again",
+      );
+    } finally {
+      this.#isReadingMode = false;
+    }
   }
 
   #every(periodMs: number, task: (service: ServiceMirror) => void): () => void {

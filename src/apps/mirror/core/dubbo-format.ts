@@ -1,3 +1,4 @@
+import { isBehindAgent } from "../../../shared/core/agent-labels.ts";
 import { DEFAULT_WEIGHT, type Port } from "../../../shared/core/instance.ts";
 import { curatorNode, payloadMetadataOf } from "./curator-formats.ts";
 import {
@@ -65,7 +66,9 @@ export const DUBBO_FORMAT: EntryFormat = {
     const endpoints = endpointsIn(metadata.get(ENDPOINTS));
     if (endpoints === undefined) return needs(ENDPOINTS);
     if (!endpoints.some(({ port }) => portNumbersOf(instance).includes(port)))
-      return `the label ${ENDPOINTS} names none of the instance's ports`;
+      return isBehindAgent(instance)
+        ? "Dubbo's consumers call the provider's own port; start its agent with --inbound none"
+        : `the label ${ENDPOINTS} names none of the instance's ports`;
     if (metadata.get(STORAGE) !== "remote" && !isMetadataService(metadata.get(METADATA_SERVICE)))
       return needs(METADATA_SERVICE);
     const invalid = INTEGER_PARAMETERS.find((key) => !/^-?\d+$/.test(metadata.get(key) ?? "0"));

@@ -7,6 +7,7 @@ import {
   type MirroredService,
   type StoredEntries,
   storedInstanceOf,
+  whyUnwritable,
 } from "./mirrored-service.ts";
 
 /** Something that the mirror cannot copy faithfully. */
@@ -50,7 +51,7 @@ export function exportProblems(
     .filter((endpoint) => !isMirrored(to, endpoint))
     .flatMap((endpoint) => {
       const instance = storedInstanceOf({ ...to, format }, endpoint);
-      const refusal = format.whyUnwritable?.(instance);
+      const refusal = whyUnwritable({ ...to, format }, endpoint);
       return problemsAt(`${to.path}/${to.mark}${endpoint.id}`, [
         refusal && `refusing to write this instance: ${refusal}`,
         format.whyIncomplete?.(instance),

@@ -1,5 +1,5 @@
 import { endpointsToMirror } from "../../../client/core/serving.ts";
-import { choosePort } from "../../../routing/core/port-choice.ts";
+import { applicationPorts, choosePort } from "../../../routing/core/port-choice.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { hash64 } from "../../../shared/core/hash.ts";
 import {
@@ -16,6 +16,7 @@ import {
 } from "../../../shared/core/mirrored-instance.ts";
 import { type InstanceId, isInstanceId, type RegistrationId } from "../../../shared/core/names.ts";
 import { MAX_LEASE_MS, MAX_WEIGHT } from "../../../shared/core/validate-instance.ts";
+import { enforcesAccess } from "./anonymous-access.ts";
 import { ENTRY_FORMATS, MIRROR_ENTRY_PREFIX, recognizeFormat } from "./entry-formats.ts";
 import {
   addressOf,
@@ -43,6 +44,8 @@ export interface MirroredService {
   readonly format: EntryFormat;
   /** Whether the user chose `format`. Otherwise it is only the default for an empty folder. */
   readonly isFormatGiven?: boolean;
+  /** Why the service's inbound ports reject the external registry's clients. */
+  readonly accessRefusal?: string | undefined;
 }
 
 /** The entry values in one folder of an external registry, by entry name. */
@@ -77,17 +80,24 @@ export function entriesToExport(
   const service = path.slice(path.lastIndexOf("/") + 1);
   const natives = endpoints.filter((endpoint) => !isMirrored(to, endpoint));
   const serves = new Set(
-    endpointsToMirror(
-      natives.filter((one) => format.whyUnwritable?.(storedInstanceOf(to, one)) === undefined),
-    ),
+    endpointsToMirror(natives.filter((one) => whyUnwritable(to, one) === undefined)),
   );
   return new Map(
     natives.map((endpoint) => {
       const [name, instance] = [`${mark}${endpoint.id}`, storedInstanceOf(to, endpoint)];
-      const isWanted = serves.has(endpoint) && !known.has(instanceAddressKey(instance));
+      const isWanted =
+        serves.has(endpoint) &&
+        !known.has(instanceAddressKey(instance)) &&
+        !known.has(applicationAddressKey(to, endpoint));
       return [name, isWanted ? format.write(instance, name, service) : undefined];
     }),
   );
+}
+
+/** Explains why the external registry's clients could not use an endpoint. */
+export function whyUnwritable(to: MirroredService, endpoint: Endpoint): string | undefined {
+  const refusal = enforcesAccess(endpoint) ? to.accessRefusal : undefined;
+  return refusal ?? to.format.whyUnwritable?.(storedInstanceOf(to, endpoint));
 }
 
 /** Returns the folder's entries that were copied from this Weir service. */
@@ -151,8 +161,19 @@ export function listingCheck(
     endpointAddressKeys(endpoint).some((key) => addresses.has(key));
 }
 
-export function endpointAddressKeys({ address, ports }: Endpoint): string[] {
-  return ports.map(({ port }) => instanceAddressKey({ host: address.value, port }));
+export function endpointAddressKeys(endpoint: Endpoint): string[] {
+  const numbers = [...endpoint.ports.map(({ port }) => port), ...applicationPorts(endpoint)];
+  return numbers.map((port) => instanceAddressKey({ host: endpoint.address.value, port }));
+}
+
+/** The address that an application registers by itself. Behind an agent, it differs from the endpoint's address. */
+function applicationAddressKey(
+  to: MirroredService,
+  endpoint: Pick<Endpoint, "address" | "ports" | "metadata">,
+): string {
+  const { host, port } = storedInstanceOf(to, endpoint);
+  const index = endpoint.ports.findIndex((one) => one.port === port);
+  return instanceAddressKey({ host, port: applicationPorts(endpoint)[index] ?? port });
 }
 
 function entryAddressKeys(entry: StoredInstance): string[] {
@@ -182,7 +203,12 @@ export function nativeInstanceAddresses(
   endpoints: readonly Pick<Endpoint, "address" | "ports" | "metadata">[],
 ): ReadonlySet<string> {
   const natives = endpoints.filter((endpoint) => !isMirrored(to, endpoint));
-  return new Set(natives.map((endpoint) => instanceAddressKey(storedInstanceOf(to, endpoint))));
+  return new Set(
+    natives.flatMap((endpoint) => [
+      instanceAddressKey(storedInstanceOf(to, endpoint)),
+      applicationAddressKey(to, endpoint),
+    ]),
+  );
 }
 
 export function storedInstanceOf(

@@ -5,9 +5,11 @@ import {
   foreignEntryToInstance,
   instanceAddressKey,
   isMirrorEntry,
+  isMirrored,
   type MirroredService,
   nativeInstanceAddresses,
   type StoredEntries,
+  storedInstanceOf,
 } from "./mirrored-service.ts";
 import { addressOf } from "./stored-instance.ts";
 
@@ -46,7 +48,10 @@ export function serviceMigrationProgress(
   const left = foreignEntries(mirrored, entries).filter(
     (entry) => !own.has(instanceAddressKey(entry)),
   );
-  return { service, path, there: left.length, here: own.size } satisfies ServiceMigrationProgress;
+  const natives = known.filter((one) => !isMirrored(mirrored, one));
+  const here = new Set(natives.map((one) => instanceAddressKey(storedInstanceOf(mirrored, one))))
+    .size;
+  return { service, path, there: left.length, here } satisfies ServiceMigrationProgress;
 }
 
 /** @param known Weir's instances of the service */
