@@ -38,7 +38,7 @@ import { ServiceProxies } from "./service-proxies.ts";
 const SWEEP_MS = 10_000;
 
 /** The interval at which the agent looks for held requests that block a replacement. */
-const DEADLOCK_CHECK_MS = 250;
+const DEADLOCK_CHECK_MS = 1_000;
 
 type DockerStartOptions = RuntimeStartOptions & BridgeOptions;
 

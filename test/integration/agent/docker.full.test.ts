@@ -96,7 +96,7 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     await lists("a healthy");
   });
 
-  test("warns about NET_RAW in a container that shares a member's network namespace [full]", async () => {
+  test("warns about NET_RAW in a container that shares a member's network namespace", async () => {
     const { cluster, engine, web } = await aDockerHost();
     const sidecar = engine.container("sidecar", 3, {});
     sidecar.changes = {
@@ -126,7 +126,7 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     expect(rules()).toContain(address);
   });
 
-  test("restores its rules while Docker hangs [full]", async () => {
+  test("restores its rules while Docker hangs", async () => {
     const { engine, networkTool, rules } = await aDockerHost();
     engine.faults.set("weir-mesh", "hang");
     await networkTool("nft", ["delete"]);
@@ -167,7 +167,7 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     await lists("a healthy");
   });
 
-  test("ends the registrations that a crashed agent has left behind [full]", async () => {
+  test("ends the registrations that a crashed agent has left behind", async () => {
     const { agent, cluster, config, startAgent, run, lists } = await aDockerHost();
     const file = () =>
       openRegistrationFile({ path: config().stateDir, mayWrite: () => true }, SILENT_LOG);
@@ -216,7 +216,7 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     expect(await held).toBe(`200 last ${AS_WEB}`);
   });
 
-  test("sends the stop signal after half of the grace period, even if a request hangs [full]", async () => {
+  test("sends the stop signal after half of the grace period, even if a request hangs", async () => {
     const { web, run, call, lists } = await aDockerHost();
     const arrived = Promise.withResolvers<ServerResponse>();
     const stuck = await run("stuck", 3, {
@@ -250,7 +250,7 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     await waitUntil(() => expect(old.signals).toEqual([SIGTERM]));
   });
 
-  test("accepts a new token with another first service, and is not ready before it reaches a control plane [full]", async () => {
+  test("accepts a new token with another first service, and is not ready before it reaches a control plane", async () => {
     const { agent, cluster, startAgent, web, run, call } = await aDockerHost();
     await agent.stop();
     const join = await cluster.token("service", ["default/billing", "default/web"]);
@@ -285,7 +285,7 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     await stopped;
   });
 
-  test("keeps a service until the caller that the same deploy replaces has drained, and warns about depends_on [full]", async () => {
+  test("keeps a service until the caller that the same deploy replaces has drained, and warns about depends_on", async () => {
     const { cluster, engine, web, run, call, lists } = await aDockerHost();
     const inProject = (service: string, name: string, dependsOn = "") => {
       const compose = Object.entries({ project: "shop", service: name, depends_on: dependsOn });
@@ -345,7 +345,7 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     expect(await held).toMatch(/^503 .*until this caller/);
   });
 
-  test("reports wrong labels and a lost engine to weir check, and keeps serving [full]", async () => {
+  test("reports wrong labels and a lost engine to weir check, and keeps serving", async () => {
     const { agent, cluster, engine, config, web, run, call, lists } = await aDockerHost();
     await run("typo", 4, { labels: { protocl: "grpc" } });
     await run("uncovered", 5, { labels: { service: "billing" } });
