@@ -21,6 +21,7 @@ export const REPLICA_FEATURES = {
   tap: "tapping the agents of all replicas, and a grant of `tap`",
   status: "showing the status of every agent at every replica",
   "namespace-access": "the isolation of a namespace by a NamespaceAccess",
+  regions: "a Region, and a Policy with `minInstances`",
 } as const;
 
 export type ReplicaCapability = keyof typeof REPLICA_FEATURES;

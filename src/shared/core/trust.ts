@@ -13,6 +13,16 @@ export interface ClusterTrust {
   readonly mode: SecurityMode;
   /** Revoked holders, and the ids of tokens whose holders are all revoked. Their certificates are rejected. */
   readonly revoked: readonly string[];
+  /** The other regions that have joined. Their roots never authenticate a member of this cluster. */
+  readonly regions?: readonly RegionTrust[] | undefined;
+}
+
+/** The data that verifies the services of another region. A root and a trust domain together identify the region. */
+export interface RegionTrust extends Pick<ClusterTrust, "trustDomain" | "roots" | "revoked"> {
+  /** The region's name in this cluster. */
+  readonly name: string;
+  /** The `host:port` of the region's relay; absent if its instances are reached directly. */
+  readonly relay?: string | undefined;
 }
 
 /** @param holder the id of a certificate's holder, in the form `TOKEN_ID.KEY_ID` */

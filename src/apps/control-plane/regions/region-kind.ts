@@ -1,0 +1,60 @@
+import { z } from "zod";
+import { parseHostPort } from "../../../shared/core/host-port.ts";
+import { isServicePattern } from "../../../shared/core/regions.ts";
+import type { ResourceKind } from "../resources/kind.ts";
+import { REGION_KIND, type RegionSpec } from "./core/region-spec.ts";
+
+/** Each service is compared with every pattern, and `callers` is copied into the record of each exported service. */
+const MAX_PATTERNS = 256;
+
+const MAX_ADDRESSES = 16;
+
+export const servicePatterns = z
+  .array(
+    z.string().refine(isServicePattern, {
+      error: 'does not name services: write orders, shop/cart, "shop/*" or "*"',
+    }),
+  )
+  .max(MAX_PATTERNS, { error: `has more than the limit of ${MAX_PATTERNS} entries` });
+
+const address = z
+  .string()
+  .max(300)
+  .refine((text) => (parseHostPort(text)?.port ?? 0) > 0, { error: "is not HOST:PORT" });
+
+const schema = z.strictObject({
+  export: servicePatterns.optional().meta({
+    description: "The local services that the region may discover and call. Default: none.",
+  }),
+  callers: servicePatterns.optional().meta({
+    description: "The region's services that may call the exported services. Default: all.",
+  }),
+  failover: servicePatterns.optional().meta({
+    description:
+      "The local services that may fail over to the region. A wildcard skips TCP services. Default: none.",
+  }),
+  priority: z.int().min(0).max(1_000).optional().meta({
+    description: "Requests fail over to regions with lower numbers first. Default: 1.",
+  }),
+  addresses: z
+    .array(address)
+    .max(MAX_ADDRESSES, { error: `has more than the limit of ${MAX_ADDRESSES} addresses` })
+    .optional()
+    .meta({
+      description:
+        "The addresses of the region's control plane or relay. Without addresses, nothing is imported.",
+    }),
+  relay: address.optional().meta({
+    description:
+      "The address at which the region reaches this cluster's relay. Default: the region connects directly.",
+  }),
+});
+
+export const REGION: ResourceKind<RegionSpec> = {
+  name: REGION_KIND,
+  description: "The services that this cluster shares with another region.",
+  schema,
+  isForAgents: false,
+  scope: "mesh",
+  capability: "regions",
+};
