@@ -7,18 +7,13 @@ type StatusStream = Pick<WatchStream, "reportStatus">;
 export class StatusSender {
   #sequence = 0;
   #sentJson = JSON.stringify(EMPTY_STATUS);
-  #lastInputJson = this.#sentJson;
   #stream: StatusStream | undefined;
 
   /** @returns whether a report was sent */
   send(stream: StatusStream, current: LocalStatus): boolean {
-    const hasReplicaSeenLast = this.#sequence === 0 || stream === this.#stream;
-    // Sanitizing an unchanged status every second would be the largest task of an idle agent with many instances.
-    const inputJson = JSON.stringify(current);
-    if (inputJson === this.#lastInputJson && hasReplicaSeenLast) return false;
-    this.#lastInputJson = inputJson;
     const status = sanitizeStatus(current);
     const json = JSON.stringify(status);
+    const hasReplicaSeenLast = this.#sequence === 0 || stream === this.#stream;
     if (json === this.#sentJson && hasReplicaSeenLast) return false;
     this.#sentJson = json;
     this.#stream = stream;

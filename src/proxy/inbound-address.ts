@@ -75,18 +75,15 @@ export function inboundLabels({
 }: InboundInstance): Record<string, string | undefined> {
   if (inbound === undefined) return {};
   const source = sourceAddress ?? (isThisMachine(programHost) ? SOURCE_LOOPBACK : "machine");
-  const numbers =
-    ports.length > 1 || isThisMachine(programHost)
-      ? ports.map(({ port }) => port).join()
-      : undefined;
-  return {
-    // Near the metadata limit only the first labels fit, and callers need this one to choose among several ports.
-    ...(ports.length > 1 && { [APP_PORTS_LABEL]: numbers }),
+  const portLabel = { [APP_PORTS_LABEL]: ports.map(({ port }) => port).join() };
+  const others = {
     [SOURCE_ADDRESS_LABEL]: ports.some(({ protocol }) => protocol === "tcp") ? source : undefined,
     [ACCESS_LABEL]: enforcesAccess ? ACCESS_ENFORCED : undefined,
-    // Mirrors recognise a local application's own entry in another registry by its port.
-    [APP_PORTS_LABEL]: numbers,
   };
+  // Near the metadata limit only the first labels fit, and callers need the numbers to choose among several ports.
+  if (ports.length > 1) return { ...portLabel, ...others };
+  // Mirrors recognise a local application's own entry in another registry by its port.
+  return isThisMachine(programHost) ? { ...others, ...portLabel } : others;
 }
 
 /** @throws MeshError INVALID_ARGUMENT */
