@@ -419,6 +419,7 @@ export class DataPlane {
       saveError: this.#saveError,
       setupWarnings: [this.#namespaceWarning ?? [], status?.setupWarnings() ?? []].flat(),
       dockerProblems: status?.dockerProblems() ?? [],
+      failovers: [],
     };
   }
 

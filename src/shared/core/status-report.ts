@@ -46,12 +46,23 @@ export interface DockerProblem {
   readonly isBlocking: boolean;
 }
 
+export interface FailoverReport {
+  readonly service: string;
+  readonly target: string;
+  readonly isActive: boolean;
+  readonly isUnreachable: boolean;
+  readonly isForbidden: boolean;
+  readonly reason: string;
+  readonly isCaller: boolean;
+}
+
 export interface LocalStatus {
   readonly instances: readonly InstanceReport[];
   readonly closedPorts: readonly ClosedPort[];
   readonly saveError: string;
   readonly setupWarnings: readonly SetupWarning[];
   readonly dockerProblems: readonly DockerProblem[];
+  readonly failovers: readonly FailoverReport[];
   /** Unset if all problems are listed. */
   readonly omittedCount?: number | undefined;
 }
@@ -81,6 +92,7 @@ export const EMPTY_STATUS: LocalStatus = {
   saveError: "",
   setupWarnings: [],
   dockerProblems: [],
+  failovers: [],
 };
 
 export function hasInstanceProblem({ healthCheck, protocolMismatch }: InstanceReport): boolean {
@@ -114,6 +126,7 @@ export function sanitizeStatus({
   saveError,
   setupWarnings,
   dockerProblems,
+  failovers,
   omittedCount = 0,
 }: LocalStatus): LocalStatus {
   const problems = [
@@ -121,6 +134,7 @@ export function sanitizeStatus({
     closedPorts,
     setupWarnings,
     dockerProblems,
+    failovers,
   ];
   return {
     omittedCount: omittedCount + countExcess(problems, MAX_ENTRIES) || undefined,
@@ -145,6 +159,14 @@ export function sanitizeStatus({
         container: sanitizeText(container),
         description: sanitizeText(description),
         isBlocking,
+      })),
+    failovers: failovers
+      .toSorted((a, b) => Number(b.isCaller) - Number(a.isCaller))
+      .slice(0, MAX_ENTRIES)
+      .map((one) => ({
+        ...one,
+        target: sanitizeText(one.target),
+        reason: sanitizeText(one.reason),
       })),
   };
 }

@@ -8,6 +8,7 @@ export function statusReportToWire(report: StatusReport): wire.StatusReport {
     closedPorts: [...report.closedPorts],
     setupWarnings: [...report.setupWarnings],
     dockerProblems: [...report.dockerProblems],
+    failovers: [...report.failovers],
     omittedCount: report.omittedCount ?? 0,
   };
 }

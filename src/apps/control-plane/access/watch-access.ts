@@ -189,7 +189,8 @@ class GuardedWatch implements WatchSession {
 
   /** Accepts only the instances that the agent may register, and the ports of services that the agent may watch. */
   reportStatus(report: StatusReport): void {
-    const { instances, closedPorts, setupWarnings, ...unrestricted } = sanitizeStatus(report);
+    const { instances, closedPorts, setupWarnings, failovers, ...unrestricted } =
+      sanitizeStatus(report);
     const may = (verb: "register" | "watch", service: string): boolean => {
       const names = service.split("/", 3);
       const isAllowed =
@@ -204,6 +205,7 @@ class GuardedWatch implements WatchSession {
       instances: instances.filter(({ service }) => may("register", service)),
       closedPorts: closedPorts.filter(({ service }) => may("watch", service)),
       setupWarnings: setupWarnings.filter(({ service }) => may("register", service)),
+      failovers: failovers.filter(({ service }) => may("watch", service)),
       ...unrestricted,
     });
   }

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import {
   EMPTY_STATUS,
+  type FailoverReport,
   hasInstanceProblem,
   type LocalStatus,
   type StatusReport,
@@ -45,6 +46,19 @@ const sharedSchema = z.object({
     setupWarnings: z.array(z.object({ check: text, service: text, detail: text })).default([]),
     dockerProblems: z
       .array(z.object({ container: text, description: text, isBlocking: z.boolean() }))
+      .default([]),
+    failovers: z
+      .array(
+        z.object({
+          service: text,
+          target: text,
+          isActive: z.boolean(),
+          isUnreachable: z.boolean(),
+          isForbidden: z.boolean(),
+          reason: text,
+          isCaller: z.boolean(),
+        }),
+      )
       .default([]),
   }),
 });
@@ -123,6 +137,13 @@ export class StatusReports {
     return Array.from(this.#entries.values(), ({ message }) => message);
   }
 
+  /** Returns the failover targets that any agent is using, or cannot use. */
+  failovers(): (FailoverReport & { readonly agentId: string })[] {
+    return this.all().flatMap(({ agentId, report }) =>
+      report.failovers.map((one) => ({ agentId, ...one })),
+    );
+  }
+
   /** @param inbox `undefined` for a report from another replica */
   #keep(message: AgentReport, inbox: StatusInbox | undefined): void {
     const key = keyOf(message);
@@ -175,9 +196,11 @@ function hasProblem({
   saveError,
   setupWarnings,
   dockerProblems,
+  failovers,
 }: LocalStatus): boolean {
   return (
     saveError !== "" ||
+    failovers.length > 0 ||
     dockerProblems.length > 0 ||
     setupWarnings.length > 0 ||
     closedPorts.length > 0 ||

@@ -42,6 +42,26 @@ export interface StatusReport {
   dockerProblems: DockerProblem[];
   /** The number of problems that did not fit into the lists. */
   omittedCount: number;
+  /** The failover targets that are in use, or that the agent cannot use. Other targets are not listed. */
+  failovers: FailoverReport[];
+}
+
+/** An agent's view of one failover target of a service. */
+export interface FailoverReport {
+  /** The local service, as `NAMESPACE/SERVICE`. */
+  service: string;
+  /** The imported service, as `NAMESPACE/SERVICE--REGION`. */
+  target: string;
+  /** True if the agent sends some or all new requests for the service to the target. */
+  isActive: boolean;
+  /** True if the target lists usable instances, but the agent cannot connect to them. */
+  isUnreachable: boolean;
+  /** True if the other region does not allow the agent's identity to call the target. */
+  isForbidden: boolean;
+  /** Why the target is unreachable or forbidden. */
+  reason: string;
+  /** True if the agent has sent a request to the service. Agents also watch services that they never call. */
+  isCaller: boolean;
 }
 
 /** A problem of a Docker container or of its host. */
@@ -204,6 +224,7 @@ function createBaseStatusReport(): StatusReport {
     setupWarnings: [],
     dockerProblems: [],
     omittedCount: 0,
+    failovers: [],
   };
 }
 
@@ -229,6 +250,9 @@ export const StatusReport: MessageFns<StatusReport> = {
     }
     if (message.omittedCount !== 0) {
       writer.uint32(48).uint32(message.omittedCount);
+    }
+    for (const v of message.failovers) {
+      FailoverReport.encode(v!, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -300,6 +324,134 @@ export const StatusReport: MessageFns<StatusReport> = {
             }
 
             message.omittedCount = reader.uint32();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.failovers.push(FailoverReport.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFailoverReport(): FailoverReport {
+  return {
+    service: "",
+    target: "",
+    isActive: false,
+    isUnreachable: false,
+    isForbidden: false,
+    reason: "",
+    isCaller: false,
+  };
+}
+
+export const FailoverReport: MessageFns<FailoverReport> = {
+  encode(message: FailoverReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.service !== "") {
+      writer.uint32(10).string(message.service);
+    }
+    if (message.target !== "") {
+      writer.uint32(18).string(message.target);
+    }
+    if (message.isActive !== false) {
+      writer.uint32(24).bool(message.isActive);
+    }
+    if (message.isUnreachable !== false) {
+      writer.uint32(32).bool(message.isUnreachable);
+    }
+    if (message.isForbidden !== false) {
+      writer.uint32(40).bool(message.isForbidden);
+    }
+    if (message.reason !== "") {
+      writer.uint32(50).string(message.reason);
+    }
+    if (message.isCaller !== false) {
+      writer.uint32(56).bool(message.isCaller);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FailoverReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFailoverReport();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.service = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.target = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isActive = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.isUnreachable = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.isForbidden = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.isCaller = reader.bool();
             continue;
           }
         }
