@@ -1,4 +1,13 @@
+import type { ServiceKey } from "../shared/core/names.ts";
 import type { ClusterTrust } from "../shared/core/trust.ts";
+
+/** A service of another region that calls an inbound port. */
+export interface ForeignCaller {
+  readonly region: string;
+  readonly service: ServiceKey;
+  /** The SPIFFE ID of the local service with the same name, whose access rules apply. */
+  readonly localId: string;
+}
 
 /** A client of an inbound port with mutual TLS. */
 export interface InboundCaller {
@@ -6,6 +15,7 @@ export interface InboundCaller {
   readonly id: string;
   /** The reason to reject the caller regardless of access rules; `undefined` if the caller is trusted. */
   readonly distrust: string | undefined;
+  readonly foreign?: ForeignCaller | undefined;
   /** Called when one of the caller's requests is rejected. */
   refused?(): void;
 }

@@ -64,6 +64,7 @@ export interface DataPlaneDependencies extends StreamDependencies {
   readonly source?: (() => string) | undefined;
   readonly prober: Prober;
   readonly tunnelProber?: ViaAgentProber;
+  readonly handshakeProber?: ViaAgentProber;
   readonly lastKnownGood: AgentSnapshotStore;
   /** Signs session tokens. Default: sessions are disabled. */
   readonly signer?: SessionTokenSigner;
@@ -140,7 +141,17 @@ export class DataPlane {
     this.#longConnections = new LongConnectionCloser(deps);
     this.table = this.#newTable();
     const { identity, network } = deps;
-    this.security = identity && new MeshSecurity(this.table, { clock, log, identity, network });
+    this.security =
+      identity &&
+      new MeshSecurity(this.table, {
+        clock,
+        log,
+        identity,
+        network,
+        isOwn: ({ registrationId }) =>
+          this.instances().some((one) => one.registrationId === registrationId),
+        report: (key, endpoint) => this.#announced?.watch.reportRequests(key, [endpoint]),
+      });
     const content = () => ({ services: this.table.saved(), positions: this.#seen.list() });
     this.#saver = createEndpointSaver({ store: lastKnownGood, clock, log, content });
     this.#subscribe();
@@ -512,6 +523,8 @@ export class DataPlane {
       },
       sockets: this.#sockets,
       modeOf: () => this.#deps.identity?.trust().mode,
+      regionsOf: () => this.#deps.identity?.trust().regions,
+      foreignRequests: () => this.security?.foreign,
       sessionDrains: this.#sessionDrains,
       longConnections: this.#longConnections,
       isPolicyFixed: (key) => this.#options.config.services.get(key)?.policy !== undefined,
@@ -519,7 +532,8 @@ export class DataPlane {
       onSubscribe: (namespace, service) => this.#watch?.subscribe(namespace, service),
       onForget: (namespace, service) => this.#watch?.unsubscribe(namespace, service),
       onIdle: (key, endpoint) => {
-        this.#watch?.becameIdle(key, endpoint);
+        if (!this.security?.foreign.inFlightOf(key, endpoint))
+          this.#watch?.becameIdle(key, endpoint);
         retirePool(poolKey(key, endpoint.id, endpoint.registrationId));
       },
       onChange: () => this.#saver.saveLater(),

@@ -13,6 +13,7 @@ import type { Address } from "../shared/core/instance.ts";
 import { isThisMachine } from "../shared/core/loopback.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
 import { speaksMeshTls, withMeshTlsMark } from "../shared/core/mesh-tls.ts";
+import { REGIONS_MARK } from "../shared/core/regions.ts";
 import type { LocalNetwork } from "../shared/network/local-network-types.ts";
 
 /** The `inbound` value that lets callers connect directly to the application, even if the process has joined the mesh. */
@@ -65,7 +66,7 @@ export async function withInboundAddress(
   return { ...placed, instance: { ...placed.instance, metadata } };
 }
 
-/** Returns labels with the application's own ports, the source address that it sees, and the enforcement of access rules. */
+/** Returns labels with the application's own ports, the source address that it sees, and what its listener enforces. */
 export function inboundLabels({
   inbound,
   instance: { ports },
@@ -79,6 +80,7 @@ export function inboundLabels({
   const others = {
     [SOURCE_ADDRESS_LABEL]: ports.some(({ protocol }) => protocol === "tcp") ? source : undefined,
     [ACCESS_LABEL]: enforcesAccess ? ACCESS_ENFORCED : undefined,
+    [REGIONS_MARK.key]: enforcesAccess ? REGIONS_MARK.value : undefined,
   };
   // Near the metadata limit only the first labels fit, and callers need the numbers to choose among several ports.
   if (ports.length > 1) return { ...portLabel, ...others };

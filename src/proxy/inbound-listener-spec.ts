@@ -1,3 +1,4 @@
+import type { ForeignConnectionCounter } from "../identity/tls/mesh-port.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
 import type { ExchangeHandler } from "./exchange.ts";
 
@@ -11,6 +12,8 @@ export interface InboundListenerSpec {
   /** Whether the listener relays TCP connections rather than requests. */
   readonly isTcp: boolean;
   readonly handler: ExchangeHandler;
+  /** Set if `handler` authorizes and drains callers from other regions. Default: their certificates are not trusted. */
+  readonly countForeign?: ForeignConnectionCounter | undefined;
   /** Whether callers without an identity are currently rejected. */
   isStrict(): boolean;
 }

@@ -3,6 +3,7 @@ import { LOOPBACK } from "../client/own-address.ts";
 import { splitHostPort } from "../shared/core/host-port.ts";
 import { serviceKey } from "../shared/core/names.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
+import type { ForeignAdmission } from "./foreign-requests.ts";
 import type { InboundInstance } from "./inbound-address.ts";
 import type { InboundListenerSpec } from "./inbound-listener-spec.ts";
 import type { MeshSecurity } from "./mesh-security.ts";
@@ -14,6 +15,7 @@ export class InboundPorts {
   readonly listeners: readonly (InboundListenerSpec & {
     readonly handler: InboundRequestHandler;
   })[];
+  readonly #foreign: ForeignAdmission | undefined;
   readonly #local: InboundInstance;
   readonly #security: MeshSecurity | undefined;
 
@@ -32,16 +34,19 @@ export class InboundPorts {
       return;
     }
     const gate = security?.gateOf(service);
+    this.#foreign = security?.foreign.open(service, instance.id);
     const former = security?.formerPorts(service, instance.id) ?? [];
     this.listeners = instance.ports.map((port) => ({
       ...placeOf(listen, former.find(({ name }) => name === port.name)?.port),
       service,
       isTcp: port.protocol === "tcp",
       isStrict: () => gate?.isStrict === true,
+      countForeign: this.#foreign?.countConnection,
       handler: new InboundRequestHandler(
         { ...local, instance: { ...instance, ports: [port] } },
         options,
         gate,
+        this.#foreign,
       ),
     }));
   }
@@ -62,6 +67,11 @@ export class InboundPorts {
     if (this.listeners.length === 0) return;
     this.#security?.watchPorts({ ...this.#local, programHost });
     for (const { handler } of this.listeners) handler.setProgramHost(programHost);
+  }
+
+  /** Call when the listeners have closed, or could not be opened. */
+  release(): void {
+    this.#foreign?.close();
   }
 
   /** Returns the traffic that the instance served since the last call. */

@@ -4,6 +4,7 @@ import { speaksMeshTls } from "../shared/core/mesh-tls.ts";
 import { type ServiceKey, splitServiceKey } from "../shared/core/names.ts";
 import type { LocalNetwork } from "../shared/network/local-network-types.ts";
 import { EMPTY_INBOUND, type ServiceTraffic } from "../telemetry/core/traffic-report.ts";
+import { ForeignRequests, type ForeignRequestsDependencies } from "./foreign-requests.ts";
 import { findExposedPorts } from "./open-ports.ts";
 import { AccessGate, type AccessGateDependencies } from "./request/access-gate.ts";
 import type { ServiceTable } from "./upstream/service-table.ts";
@@ -11,12 +12,13 @@ import type { ServiceTable } from "./upstream/service-table.ts";
 /** The seconds between checks for application ports that bypass the inbound listener. */
 const PORT_CHECK_SECONDS = 5;
 
-interface Dependencies extends AccessGateDependencies {
+interface Dependencies extends AccessGateDependencies, ForeignRequestsDependencies {
   readonly network: LocalNetwork | undefined;
 }
 
 /** Applies trust and access rules in a process that has a mesh identity. */
 export class MeshSecurity {
+  readonly foreign: ForeignRequests;
   readonly #table: ServiceTable;
   readonly #deps: Dependencies;
   /** The applications behind inbound listeners, by instance key. */
@@ -29,6 +31,7 @@ export class MeshSecurity {
   constructor(table: ServiceTable, deps: Dependencies) {
     this.#table = table;
     this.#deps = deps;
+    this.foreign = new ForeignRequests(table, deps);
   }
 
   start(): void {

@@ -10,6 +10,7 @@ import { createClientDependencies } from "../../client/system-dependencies.ts";
 import { openJoinedIdentity } from "../../identity/joined-identity.ts";
 import type { IdentityHandle } from "../../identity/member/open-identity.ts";
 import { TlsDialer } from "../../identity/tls/endpoint-tls.ts";
+import { createHandshakeProber } from "../../identity/tls/handshake-prober.ts";
 import { ChannelBalancer } from "../../proxy/upstream/channel-balancer.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { hostPartOfId } from "../../shared/core/names.ts";
@@ -123,6 +124,7 @@ function meshDependencies(
     stopSignal: () => waitForStopSignal(["SIGINT", "SIGTERM"]),
     network: systemNetwork,
     prober: proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber }),
+    handshakeProber: createHandshakeProber(dialer),
     lastKnownGood:
       config.stateDir === ""
         ? NO_LAST_KNOWN_GOOD

@@ -39,6 +39,13 @@ export async function openInstanceInboundPorts(
   if (placed.inbound === undefined) return undefined;
   const options = { clock, log, accessLog: new AccessLog(log), connectTimeoutMs: timeouts.connect };
   const ports = new InboundPorts(placed, { ...options, limitsOf: plane.limitsOf }, plane.security);
-  const { addresses, stop } = await openListeners(ports.listeners);
-  return { local: ports.instanceToRegister(addresses), ports, stop };
+  const { addresses, stop } = await openListeners(ports.listeners).catch((error: unknown) => {
+    ports.release();
+    throw error;
+  });
+  return {
+    local: ports.instanceToRegister(addresses),
+    ports,
+    stop: (graceMs) => stop(graceMs).finally(() => ports.release()),
+  };
 }

@@ -19,6 +19,10 @@ export interface MeshConnection {
   own: Svid;
   /** The certificate that the peer presented last; `undefined` if the peer was rejected at the handshake. */
   peer: VerifiedPeer | undefined;
+  /** The peer's region at the handshake; `undefined` for this cluster. */
+  readonly region?: string | undefined;
+  /** The server name with which this process dialled through a relay. */
+  readonly relayName?: string | undefined;
   /** Moves new requests to another connection. Called at most once. */
   replace(): void;
 }
@@ -78,8 +82,9 @@ export class ConnectionLifetimes {
     const lasting: MeshConnection[] = [];
     for (const [connection, lifetime] of this.#open) {
       if (lifetime.isReplaced) lasting.push(connection);
-      const { socket, own, peer } = connection;
-      const why = peer === undefined ? "it is not trusted" : peer.whyDistrusted(trust, nowMs);
+      const { socket, own, peer, region } = connection;
+      const why =
+        peer === undefined ? "it is not trusted" : peer.whyDistrusted(trust, nowMs, region);
       // Replace connections once our certificate is renewed, because the old root CA may be removed next.
       const isDue = why !== undefined || nowMs >= lifetime.replaceAtMs || !svids.includes(own);
       if (isDue && !lifetime.isReplaced) {

@@ -26,7 +26,7 @@ interface Renewal {
   isUnsupported?: boolean;
 }
 
-/** Renews the certificates of this process's outgoing connections, with one handshake per remote port. */
+/** Renews the certificates of this process's outgoing connections, with one handshake per port of an instance. */
 export class ConnectionRenewer {
   readonly #identity: MeshIdentity;
   readonly #renewals = new WeakMap<MeshConnection, Renewal>();
@@ -51,8 +51,8 @@ export class ConnectionRenewer {
       .filter((one) => !one.isUnsupported && this.#isDue(one, nowMs));
     const byPort = Map.groupBy(
       due,
-      ({ connection: { socket, peer } }) =>
-        `${socket.remoteAddress} ${socket.remotePort} ${peer?.identity.id}`,
+      ({ connection: { socket, peer, region, relayName } }) =>
+        `${socket.remoteAddress} ${socket.remotePort} ${peer?.identity.id} ${region} ${relayName}`,
     );
     for (const [port, renewals] of byPort) {
       if (this.#pending.has(port)) continue;
@@ -64,7 +64,10 @@ export class ConnectionRenewer {
     }
   }
 
-  #isDue({ connection: { own, peer }, triedAtMs, failures }: Renewal, nowMs: number): boolean {
+  #isDue(
+    { connection: { own, peer, region }, triedAtMs, failures }: Renewal,
+    nowMs: number,
+  ): boolean {
     if (peer === undefined) return false;
     return (
       nowMs >=
@@ -73,7 +76,7 @@ export class ConnectionRenewer {
         failures,
         expiresAtMs: Math.min(own.expiresAtMs, peer.identity.expiresAtMs),
         isOwnRenewed: !this.#identity.svids().includes(own),
-        isPeerDistrusted: peer.whyDistrusted(this.#identity.trust(), nowMs) !== undefined,
+        isPeerDistrusted: peer.whyDistrusted(this.#identity.trust(), nowMs, region) !== undefined,
       })
     );
   }

@@ -10,7 +10,9 @@ import {
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { invariant } from "../../shared/core/invariant.ts";
 import { type EndpointTls, MESH_TCP_PROTOCOL } from "../../shared/core/mesh-tls.ts";
+import { MAX_REGIONS } from "../../shared/core/regions.ts";
 import { serviceSpiffeId } from "../../shared/core/spiffe-id.ts";
+import { trustOfRegion } from "../../shared/core/trust.ts";
 import {
   checkServerName,
   clientTlsOptions,
@@ -34,15 +36,19 @@ export interface TlsDialOptions {
   readonly replace: () => void;
 }
 
+interface MeshContext {
+  readonly own: Svid;
+  readonly roots: string;
+  readonly context: SecureContext;
+}
+
 /** Opens TLS connections to endpoints, and verifies them before `secureConnect`. Sessions are never resumed. */
 export class TlsDialer {
   readonly #identity: MeshIdentity | undefined;
   readonly #lifetimes: ConnectionLifetimes | undefined;
   readonly #renewer: ConnectionRenewer | undefined;
-  /** The cached TLS context for mesh connections. Reusing it saves a quarter of a handshake's cost. */
-  #mesh:
-    | { readonly own: Svid; readonly roots: string; readonly context: SecureContext }
-    | undefined;
+  /** The cached TLS contexts for mesh connections, by region. Reusing one saves a quarter of a handshake's cost. */
+  readonly #meshContexts = new Map<string | undefined, MeshContext>();
   readonly #backends = new WeakMap<EndpointTls, SecureContext>();
 
   /** @param identity required to dial endpoints inside the mesh */
@@ -66,7 +72,14 @@ export class TlsDialer {
       });
     }
     const socket: TLSSocket = this.#connectMesh(tls, protocols, options, (own, peer) => {
-      const connection = { socket, own, peer, replace };
+      const connection = {
+        socket,
+        own,
+        peer,
+        replace,
+        region: tls.region,
+        relayName: tls.relayName,
+      };
       this.#lifetimes?.add(connection);
       this.#renewer?.add(connection, (host, port, verified) =>
         this.#connectMesh(tls, [RENEWAL_PROTOCOL], { host, port }, verified),
@@ -83,19 +96,21 @@ export class TlsDialer {
   ): TLSSocket {
     const identity = this.#identity;
     invariant(identity !== undefined, "mutual TLS is chosen only with an identity");
-    const { own, context } = this.#meshContext(identity);
+    const { own, context } = this.#meshContext(identity, tls.region);
     return connect({
       ...options,
       ALPNProtocols: tls.isTcp ? [...protocols, MESH_TCP_PROTOCOL] : [...protocols],
+      ...(tls.relayName !== undefined && { servername: tls.relayName }),
       secureContext: context,
       rejectUnauthorized: true,
       checkServerIdentity: (_, certificate: PeerCertificate) => {
         const trust = identity.trust();
-        const wanted = serviceSpiffeId(trust.trustDomain, tls.service);
+        const { trustDomain } = trustOfRegion(trust, tls.region) ?? trust;
+        const wanted = serviceSpiffeId(trustDomain, tls.service);
         const peer = VerifiedPeer.of(certificate);
         const why =
           peer?.identity.id === wanted
-            ? peer.whyDistrusted(trust, Date.now())
+            ? peer.whyDistrusted(trust, Date.now(), tls.region)
             : `it is ${peer?.identity.id ?? "no member of the mesh"}, and not ${wanted}; its agent must join with a token for that service`;
         if (why !== undefined || peer === undefined)
           return Object.assign(new Error(why), { code: "CERT_REJECTED" });
@@ -105,14 +120,18 @@ export class TlsDialer {
     });
   }
 
-  #meshContext(identity: MeshIdentity): { readonly own: Svid; readonly context: SecureContext } {
+  #meshContext(identity: MeshIdentity, region: string | undefined): MeshContext {
     const [own] = identity.svids();
-    const { roots } = identity.trust();
-    if (this.#mesh?.own !== own || this.#mesh.roots !== roots) {
-      const context = createSecureContext({ ...MESH_TLS, cert: own.cert, key: own.key, ca: roots });
-      this.#mesh = { own, roots, context };
-    }
-    return this.#mesh;
+    const trust = identity.trust();
+    // After a region was removed, `checkServerIdentity` rejects every peer that the local roots let through.
+    const { roots } = trustOfRegion(trust, region) ?? trust;
+    const known = this.#meshContexts.get(region);
+    if (known?.own === own && known.roots === roots) return known;
+    if (this.#meshContexts.size > 2 * MAX_REGIONS) this.#meshContexts.clear();
+    const context = createSecureContext({ ...MESH_TLS, cert: own.cert, key: own.key, ca: roots });
+    const created = { own, roots, context };
+    this.#meshContexts.set(region, created);
+    return created;
   }
 
   #backendContext(tls: EndpointTls & { kind: "backend" }): SecureContext {

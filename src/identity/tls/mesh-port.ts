@@ -2,17 +2,20 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
-import { serviceSpiffeId } from "../../shared/core/spiffe-id.ts";
+import { parseSpiffeId, serviceSpiffeId } from "../../shared/core/spiffe-id.ts";
 import { takeClientChain } from "../../shared/listener/client-chain.ts";
 import type { ServerCertificates } from "../../shared/tls/certificates.ts";
-import type { InboundCaller, MeshIdentity, Svid } from "../mesh-identity.ts";
+import type { ForeignCaller, InboundCaller, MeshIdentity, Svid } from "../mesh-identity.ts";
 import { ConnectionLifetimes } from "./connection-lifetimes.ts";
 import { identityInCertificate } from "./peer-identity.ts";
 import { answerRenewal, channelBindingOf, isRenewalConnection } from "./renewal-protocol.ts";
-import { VerifiedPeer } from "./verified-peer.ts";
+import { rootsOfAllRegions, VerifiedPeer } from "./verified-peer.ts";
 
 /** The delay before a rejected anonymous caller must reconnect, which limits the rate of its handshakes. */
 const RECONNECT_AFTER_MS = 1_000;
+
+/** Counts a connection from another region. @returns a function to call when the connection closes */
+export type ForeignConnectionCounter = () => () => void;
 
 /** The server side of mutual TLS for one service: provides its certificate and identifies its callers. */
 export class MutualTlsAcceptor {
@@ -20,13 +23,20 @@ export class MutualTlsAcceptor {
   readonly #identity: MeshIdentity;
   readonly #lifetimes: ConnectionLifetimes;
   readonly #service: ServiceKey | undefined;
+  readonly #countForeign: ForeignConnectionCounter | undefined;
   #own: Svid;
 
   /**
    * @param service omitted for the program's own ports, which present its first identity
+   * @param countForeign makes the port accept other regions' services. Default: it trusts only this cluster's roots.
    * @throws MeshError PERMISSION_DENIED when the program did not join for that service
    */
-  constructor(identity: MeshIdentity, service?: ServiceKey) {
+  constructor(
+    identity: MeshIdentity,
+    service?: ServiceKey,
+    countForeign?: ForeignConnectionCounter,
+  ) {
+    this.#countForeign = countForeign;
     this.#identity = identity;
     this.#service = service;
     this.#lifetimes = new ConnectionLifetimes(identity);
@@ -36,7 +46,8 @@ export class MutualTlsAcceptor {
     this.certificates = {
       current: () => {
         this.#own = this.#current() ?? this.#own;
-        return { ...this.#own, clientCa: identity.trust().roots };
+        const trust = identity.trust();
+        return { ...this.#own, clientCa: countForeign ? rootsOfAllRegions(trust) : trust.roots };
       },
       onChange: (listener) => identity.onChange(listener),
     };
@@ -53,7 +64,10 @@ export class MutualTlsAcceptor {
     if (leaf === undefined) return new AnonymousCaller(replace);
     const peer = socket.authorized ? VerifiedPeer.of(leaf) : undefined;
     if (peer !== undefined) {
-      const connection = { socket, own: this.#own, peer, replace };
+      const region = this.#regionOf(peer);
+      if (region !== undefined && this.#countForeign && !socket.destroyed)
+        socket.once("close", this.#countForeign());
+      const connection = { socket, own: this.#own, peer, region, replace };
       this.#lifetimes.add(connection);
       return new VerifiedCaller(connection, this.#identity);
     }
@@ -80,17 +94,23 @@ export class MutualTlsAcceptor {
   }
 
   #renew(peer: VerifiedPeer, bindings: ReadonlySet<string>): string[] {
-    if (peer.whyDistrusted(this.#identity.trust(), Date.now()) !== undefined) return [];
+    const region = this.#regionOf(peer);
+    if (peer.whyDistrusted(this.#identity.trust(), Date.now(), region) !== undefined) return [];
     const renewed: string[] = [];
     for (const connection of this.#lifetimes.connections) {
-      const binding = peer.hasSameHolderAs(connection.peer)
-        ? channelBindingOf(connection.socket)
-        : undefined;
+      const binding =
+        connection.region === region && peer.hasSameHolderAs(connection.peer)
+          ? channelBindingOf(connection.socket)
+          : undefined;
       if (binding === undefined || !bindings.has(binding)) continue;
       connection.peer = peer;
       renewed.push(binding);
     }
     return renewed;
+  }
+
+  #regionOf(peer: VerifiedPeer): string | undefined {
+    return this.#countForeign && peer.regionIn(this.#identity.trust());
   }
 
   #current(): Svid | undefined {
@@ -119,20 +139,38 @@ class AnonymousCaller implements InboundCaller {
   }
 }
 
+interface VerifiedConnection {
+  readonly peer: VerifiedPeer;
+  readonly region: string | undefined;
+}
+
 class VerifiedCaller implements InboundCaller {
   readonly id: string;
+  readonly foreign: ForeignCaller | undefined;
   /** The connection's `peer` changes when its certificate is renewed. */
-  readonly #connection: { readonly peer: VerifiedPeer };
+  readonly #connection: VerifiedConnection;
   readonly #identity: MeshIdentity;
 
-  constructor(connection: { readonly peer: VerifiedPeer }, identity: MeshIdentity) {
+  constructor(connection: VerifiedConnection, identity: MeshIdentity) {
     this.id = connection.peer.identity.id;
     this.#connection = connection;
     this.#identity = identity;
+    const { region } = connection;
+    if (region === undefined) return;
+    const name = parseSpiffeId(this.id);
+    // `distrust` rejects the other roles.
+    if (name?.role !== "service") return;
+    const service = name.name as ServiceKey;
+    this.foreign = {
+      region,
+      service,
+      localId: serviceSpiffeId(identity.trust().trustDomain, service),
+    };
   }
 
   get distrust(): string | undefined {
-    return this.#connection.peer.whyDistrusted(this.#identity.trust(), Date.now());
+    const { peer, region } = this.#connection;
+    return peer.whyDistrusted(this.#identity.trust(), Date.now(), region);
   }
 }
 

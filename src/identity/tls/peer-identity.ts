@@ -38,7 +38,7 @@ export function identityInCertificate(leaf: X509Certificate): PeerIdentity | und
  */
 export function whyDistrusted(
   peer: PeerIdentity,
-  trust: ClusterTrust,
+  trust: Pick<ClusterTrust, "trustDomain" | "revoked">,
   nowMs: number,
 ): string | undefined {
   if (parseSpiffeId(peer.id)?.trustDomain !== trust.trustDomain)

@@ -69,6 +69,8 @@ function readBindings(socket: TLSSocket): Promise<ReadonlySet<string>> {
   let line = "";
   return new Promise((resolve) => {
     socket.on("error", () => undefined);
+    // A probe closes the connection right after the handshake.
+    socket.once("end", () => socket.destroySoon());
     socket.once("close", () => {
       cancelTimeout();
       resolve(new Set());

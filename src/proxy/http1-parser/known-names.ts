@@ -1,3 +1,5 @@
+import { CALLER_HEADER, CALLER_REGION_HEADER } from "../../shared/core/mesh-tls.ts";
+
 /** Fields that the proxy reads, changes or removes. All others are copied unread. */
 const NAMES = [
   "connection",
@@ -22,12 +24,9 @@ const NAMES = [
   "x-forwarded-prefix",
   "x-forwarded-proto",
   "x-weir-caller",
+  "x-weir-caller-region",
   "x-weir-reason",
   "x-weir-refused-by",
-  // CGI, WSGI and similar interfaces treat these spellings as `x-weir-caller`.
-  "x-weir_caller",
-  "x_weir-caller",
-  "x_weir_caller",
 ] as const;
 
 export type KnownHeaderName = (typeof NAMES)[number];
@@ -52,5 +51,14 @@ export function findKnownHeaderName(
   const candidates = CANDIDATES[slotOf(text.charCodeAt(start), end - start)];
   if (candidates === undefined) return undefined;
   const name = text.slice(start, end).toLowerCase();
-  return candidates.find((candidate) => candidate === name);
+  return candidates.find((candidate) => candidate === name) ?? callerHeaderSpelledAs(name);
+}
+
+/** CGI, WSGI and similar interfaces do not distinguish underscores from hyphens. */
+function callerHeaderSpelledAs(name: string): KnownHeaderName | undefined {
+  if (!name.includes("_")) return undefined;
+  const hyphenated = name.replaceAll("_", "-");
+  return hyphenated === CALLER_HEADER || hyphenated === CALLER_REGION_HEADER
+    ? hyphenated
+    : undefined;
 }

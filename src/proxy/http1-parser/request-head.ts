@@ -231,9 +231,7 @@ export class RequestHead {
       case "keep-alive":
       case "proxy-connection":
       case "x-weir-caller":
-      case "x-weir_caller":
-      case "x_weir-caller":
-      case "x_weir_caller":
+      case "x-weir-caller-region":
         return false;
       default:
         return this.#keepsForwarded(name);

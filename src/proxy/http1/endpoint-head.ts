@@ -2,7 +2,7 @@ import { REPORT_FORMAT_HEADER } from "../../balancing/core/orca-report.ts";
 import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { formatAddress } from "../../shared/core/instance.ts";
-import { CALLER_HEADER } from "../../shared/core/mesh-tls.ts";
+import { CALLER_HEADER, CALLER_REGION_HEADER } from "../../shared/core/mesh-tls.ts";
 import type { RoutedPath } from "../exchange.ts";
 import { appendToCommaList, applyHeaderLineChanges } from "../http1-parser/connection-options.ts";
 import type { RequestHead } from "../http1-parser/request-head.ts";
@@ -70,6 +70,7 @@ function newEndpointHead(
   const prefix = forwardedPrefix + strippedPrefix;
   if (prefix !== "") text += `x-forwarded-prefix: ${prefix}\r\n`;
   if (caller?.id) text += `${CALLER_HEADER}: ${caller.id}\r\n`;
+  if (caller?.foreign) text += `${CALLER_REGION_HEADER}: ${caller.foreign.region}\r\n`;
   if (head.acceptsTrailers) text += "te: trailers\r\n";
   if (changes?.host !== undefined)
     text = `host: ${changes.host}\r\n${applyHeaderLineChanges(text, NO_HOST)}`;

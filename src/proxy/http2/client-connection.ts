@@ -101,7 +101,7 @@ export class Http2ClientConnection
     this.admission = context.admission;
     this.#socket = socket;
     this.address = socket.remoteAddress ?? "";
-    const origin = new ForwardingHeaderBuilder(this.address, context.scheme, caller?.id);
+    const origin = new ForwardingHeaderBuilder(this.address, context.scheme, caller);
     origin.isTrusted = context.trusts?.(this.address) ?? true;
     this.isPublic = context.trusts !== undefined;
     origin.isPublic = this.isPublic;

@@ -1,4 +1,4 @@
-import { CALLER_HEADER } from "../../shared/core/mesh-tls.ts";
+import { CALLER_HEADER, CALLER_REGION_HEADER } from "../../shared/core/mesh-tls.ts";
 
 /** Classifies a header field for the relay. Fields of the kind `other` are copied without decoding. */
 export type FieldKind =
@@ -26,7 +26,7 @@ export type FieldKind =
   | "x-forwarded-proto"
   | "x-weir-reason"
   | "x-weir-refused-by"
-  /** The header that names the caller, in any spelling that servers treat as equivalent. */
+  /** A header that names the caller or its region, in any spelling that servers treat as equivalent. */
   | "caller"
   /** A header that is meant only for the first proxy, and is not forwarded. */
   | "proxy"
@@ -91,7 +91,8 @@ function kindOf(text: string): FieldKind {
   if (isRead(text)) return text;
   if (!NAME.test(text)) return "invalid";
   if (HOP.has(text)) return "hop";
-  if (text.replaceAll("_", "-") === CALLER_HEADER) return "caller";
+  const hyphenated = text.replaceAll("_", "-");
+  if (hyphenated === CALLER_HEADER || hyphenated === CALLER_REGION_HEADER) return "caller";
   if (PROXY.has(text)) return "proxy";
   return text.startsWith(":") ? ":unknown" : "other";
 }

@@ -1,4 +1,5 @@
-import { CALLER_HEADER } from "../../shared/core/mesh-tls.ts";
+import type { InboundCaller } from "../../identity/mesh-identity.ts";
+import { CALLER_HEADER, CALLER_REGION_HEADER } from "../../shared/core/mesh-tls.ts";
 import { PUBLIC_REQUEST_HEADER } from "../core/public-request.ts";
 import { encodeLiteralField } from "./block-builder.ts";
 
@@ -27,8 +28,11 @@ export class ForwardingHeaderBuilder {
   #fields: Buffer = NOTHING;
 
   /** @param address the client's IP address; `""` on a unix socket. @param scheme of the client's connection. */
-  constructor(address: string, scheme: "http" | "https", callerId = "") {
-    this.#callerField = callerId === "" ? NOTHING : encodeLiteralField(CALLER_HEADER, callerId);
+  constructor(address: string, scheme: "http" | "https", caller?: InboundCaller) {
+    this.#callerField = Buffer.concat([
+      caller?.id ? encodeLiteralField(CALLER_HEADER, caller.id) : NOTHING,
+      caller?.foreign ? encodeLiteralField(CALLER_REGION_HEADER, caller.foreign.region) : NOTHING,
+    ]);
     this.#address = address;
     this.#scheme = scheme;
   }

@@ -44,7 +44,7 @@ export async function openInboundListener(
   { pools, admission, identity, ...bind }: InboundListenerOptions,
 ): Promise<OpenListener> {
   const { service, handler, mayMove = false } = spec;
-  const mesh = identity && new MutualTlsAcceptor(identity, service);
+  const mesh = identity && new MutualTlsAcceptor(identity, service, spec.countForeign);
   const port = { takeOver: false, mayMove, name: service, flag: "--inbound", ...bind };
   if (!spec.isTcp) {
     const listener = new ProxyListener({ handler, pools, admission, mesh });

@@ -12,9 +12,11 @@ import {
   rulesForCaller,
 } from "../../identity/core/access-rules.ts";
 import { deliveredAccess } from "../../identity/core/namespace-access.ts";
+import { whyExportRefuses } from "../../identity/core/region-access.ts";
 import type { MeshIdentity } from "../../identity/mesh-identity.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
 import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
+import { type RegionRecords, readRegionRecord } from "../../shared/core/regions.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import {
@@ -73,6 +75,7 @@ export class AccessGate {
   #spec: AccessSpec | undefined;
   /** The callers that the service's namespace admits; `undefined` if the namespace is not isolated. */
   #boundary: readonly AccessRule[] | undefined;
+  #export: RegionRecords["Export"] | undefined;
   #json: string | undefined;
   /** Keyed by identity, or by address for anonymous callers. */
   #rows = new Map<string, CallerRow>();
@@ -101,6 +104,7 @@ export class AccessGate {
   /** Applies the service's latest access rules. Keeps the previous rules if the service has no instances. */
   update({ resources, set }: ServiceEntry): void {
     if (set.endpoints().length === 0) return;
+    this.#export = readRegionRecord(resources, "Export");
     const { ofService, ofNamespace } = deliveredAccess(resources);
     const json = ofService + ofNamespace;
     if (json === this.#json) return;
@@ -205,8 +209,11 @@ export class AccessGate {
     exchange: Exchange,
     row: CallerRow,
   ): string | { readonly refusal: string; readonly isAudit?: boolean } {
-    const distrust = exchange.caller?.distrust;
+    const { caller } = exchange;
+    const distrust = caller?.distrust;
     if (distrust !== undefined) return { refusal: `${this.service} refuses a caller: ${distrust}` };
+    const refusal = caller?.foreign && whyExportRefuses(this.service, this.#export, caller.foreign);
+    if (refusal !== undefined) return { refusal };
     const { mode, audit: isAudit = false, allow } = this.#spec ?? { allow: [] };
     if (row.id === "" && this.isStrict)
       return { refusal: whyStrictRefuses(this.#described(exchange), mode !== undefined) };
@@ -226,7 +233,7 @@ export class AccessGate {
   }
 
   #rowOf({ caller, clientAddress }: Exchange): CallerRow {
-    const id = caller?.id ?? "";
+    const id = caller?.foreign?.localId ?? caller?.id ?? "";
     const known = this.#rows.get(id || clientAddress);
     if (known !== undefined) return known;
     const address = id !== "" || this.#rows.size >= MAX_CALLERS ? "" : clientAddress;

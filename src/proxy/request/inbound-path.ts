@@ -23,6 +23,7 @@ import type {
   ReasonFlag,
   RejectedRequest,
 } from "../exchange.ts";
+import type { ForeignAdmission } from "../foreign-requests.ts";
 import type { InboundInstance } from "../inbound-address.ts";
 import { InboundLimiter } from "../limits/inbound-limiter.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
@@ -102,6 +103,7 @@ export class InboundRequestHandler implements ExchangeHandler {
   readonly tracing: Tracer | undefined;
   readonly invalidResponses: InvalidResponseLog;
   readonly #gate: AccessGate | undefined;
+  readonly #foreign: ForeignAdmission | undefined;
   readonly #limiter: InboundLimiter;
   #targets: ProgramTargets;
   #inFlight = 0;
@@ -111,11 +113,18 @@ export class InboundRequestHandler implements ExchangeHandler {
   /**
    * @param program the instance, with only the port on which its program listens
    * @param gate enforces the access rules. Default: all callers are allowed.
+   * @param foreign drains the callers from other regions. Default: such callers are rejected.
    */
-  constructor(program: InboundInstance, options: InboundPathOptions, gate?: AccessGate) {
+  constructor(
+    program: InboundInstance,
+    options: InboundPathOptions,
+    gate?: AccessGate,
+    foreign?: ForeignAdmission,
+  ) {
     const { clock, accessLog, connectTimeoutMs, tracing } = options;
     this.program = program;
     this.#gate = gate;
+    this.#foreign = foreign;
     this.clock = clock;
     const service = serviceKey(program.instance.namespace, program.instance.service);
     this.#limiter = new InboundLimiter(
@@ -163,17 +172,11 @@ export class InboundRequestHandler implements ExchangeHandler {
   #admit(exchange: Exchange, gate: AccessGate): void {
     if (!gate.isReady) {
       const message = `503: the access rules of ${gate.service} are not known yet. Check that its agent reaches the control plane.`;
-      exchange.reject(
-        503,
-        "UH",
-        inboundErrorMessage(exchange, { status: 503, reason: "UH", message }),
-        "not-sent",
-      );
-      this.record(exchange, { status: 503, reason: "UH" });
+      this.#rejectUnsent(exchange, message);
       return;
     }
     const admission = gate.admit(exchange);
-    if ("target" in admission) this.#limiter.admit(exchange, admission);
+    if ("target" in admission) this.#admitUnlessDrained(admission, gate);
     else {
       const message = `403: ${admission.refusal}.`;
       const response: DirectResponse = {
@@ -187,6 +190,28 @@ export class InboundRequestHandler implements ExchangeHandler {
     }
   }
 
+  #admitUnlessDrained(admitted: AdmittedRequest, gate: AccessGate): void {
+    const { exchange } = admitted;
+    if (exchange.caller?.foreign === undefined || this.#foreign?.admit()) {
+      this.#limiter.admit(exchange, admitted);
+      return;
+    }
+    gate.ended(admitted);
+    const message = `503: ${this.program.key} is draining, and accepts no more requests from other regions.`;
+    this.#rejectUnsent(exchange, message);
+  }
+
+  #rejectUnsent(exchange: Exchange, message: string): void {
+    const told = inboundErrorMessage(exchange, { status: 503, reason: "UH", message });
+    exchange.reject(503, "UH", told, "not-sent");
+    this.record(exchange, { status: 503, reason: "UH" });
+  }
+
+  #release(admitted: AdmittedRequest): void {
+    this.#gate?.ended(admitted);
+    if (admitted.exchange.caller?.foreign !== undefined) this.#foreign?.ended();
+  }
+
   refuse(
     exchange: Exchange,
     response: DirectResponse,
@@ -194,7 +219,7 @@ export class InboundRequestHandler implements ExchangeHandler {
   ): void {
     const { headers, by = "" } = response;
     const message = inboundErrorMessage(exchange, response);
-    if (admitted !== undefined) this.#gate?.ended(admitted);
+    if (admitted !== undefined) this.#release(admitted);
     this.#respond(exchange, {
       ...response,
       message,
@@ -230,7 +255,7 @@ export class InboundRequestHandler implements ExchangeHandler {
   }
 
   ended(admitted: AdmittedRequest | undefined): void {
-    if (admitted !== undefined) this.#gate?.ended(admitted);
+    if (admitted !== undefined) this.#release(admitted);
     this.#inFlight -= 1;
     this.#limiter.slotFreed();
   }

@@ -50,10 +50,10 @@ export function attemptTargetOf(
   // A TCP caller performs its own TLS handshake, which must not be wrapped in a second one.
   const needsTls = traffic !== "tcp" && isImportedTlsPort(endpoint, port);
   const tls = transport.tlsOf(endpoint, port) ?? (needsTls ? DEFAULT_TLS : undefined);
-  const { address } = endpoint;
+  const { relay } = transport;
   const target = {
-    address,
-    port: port.port,
+    address: relay?.address ?? endpoint.address,
+    port: relay?.port ?? port.port,
     protocol,
     key,
     tls,

@@ -8,7 +8,7 @@ import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { ServiceDefaults } from "../../shared/core/instance.ts";
 import { isName, type ServiceKey, serviceKey, splitServiceKey } from "../../shared/core/names.ts";
 import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
-import type { SecurityMode } from "../../shared/core/trust.ts";
+import type { RegionTrust, SecurityMode } from "../../shared/core/trust.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { AllowedSockets } from "./allowed-sockets.ts";
@@ -55,6 +55,10 @@ export interface ServiceTableOptions {
   readonly sockets?: AllowedSockets;
   /** Returns the mesh's security mode. Default: this program has no identity. */
   readonly modeOf?: () => SecurityMode | undefined;
+  /** Returns the other regions that this program trusts. Default: none. */
+  readonly regionsOf?: () => readonly RegionTrust[] | undefined;
+  /** Returns the requests from other regions at this program's own instances, which drains must wait for too. */
+  readonly foreignRequests?: () => InFlightRequestSource | undefined;
   /** Keeps sessions on draining endpoints. Default: sessions move immediately. */
   readonly sessionDrains?: SessionDrains | undefined;
   /** Default: connections stay open whatever happens to their endpoints. */
@@ -196,14 +200,19 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     }
   }
 
-  /** Call when the result of `modeOf` may have changed. */
+  /** Call when the result of `modeOf` or `regionsOf` may have changed. */
   modeChanged(): void {
     for (const entry of this.#entries.values()) if (this.#secure(entry)) this.#changed(entry.key);
   }
 
   /** @returns whether the service's TLS configuration changed */
-  #secure({ upstream, resources }: ServiceEntry): boolean {
-    if (!upstream.transport.update(this.#options.modeOf?.(), resources)) return false;
+  #secure({ upstream, resources, set }: ServiceEntry): boolean {
+    const { transport } = upstream;
+    const { modeOf, regionsOf } = this.#options;
+    const hasImportChanged = transport.updateImport(regionsOf?.(), resources, () =>
+      set.endpoints(),
+    );
+    if (!transport.update(modeOf?.(), resources) && !hasImportChanged) return false;
     upstream.selectAgain();
     return true;
   }
@@ -236,13 +245,15 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     return answered.flatMap((entry) => toSavedService(entry) ?? []);
   }
 
-  inFlightOf(key: ServiceKey, { id, registrationId }: Endpoint): number {
-    return this.#entries.get(key)?.upstream.inFlightOf(id, registrationId) ?? 0;
+  inFlightOf(key: ServiceKey, endpoint: Endpoint): number {
+    const sent = this.#entries.get(key)?.upstream.inFlightOf(endpoint.id, endpoint.registrationId);
+    return (sent ?? 0) + (this.#options.foreignRequests?.()?.inFlightOf(key, endpoint) ?? 0);
   }
 
   retiredOf(key: ServiceKey): readonly Endpoint[] {
     const retired = this.#entries.get(key)?.upstream.retired ?? [];
-    return Array.from(retired, ({ endpoint }) => endpoint);
+    const own = this.#options.foreignRequests?.()?.retiredOf?.(key) ?? [];
+    return [...Array.from(retired, ({ endpoint }) => endpoint), ...own];
   }
 
   apply(update: WatchUpdate, epoch: number): EndpointUpdateResult | undefined {

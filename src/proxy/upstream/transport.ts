@@ -7,8 +7,10 @@ import {
   speaksMeshTls,
 } from "../../shared/core/mesh-tls.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
+import { readRegionRecord } from "../../shared/core/regions.ts";
 import type { DeliveredResource } from "../../shared/core/resource.ts";
-import type { SecurityMode } from "../../shared/core/trust.ts";
+import { type RegionTrust, type SecurityMode, trustOfRegion } from "../../shared/core/trust.ts";
+import { ImportTransport, type RelayAddress } from "./import-transport.ts";
 
 /** Decides how to connect to one service's endpoints: with mutual TLS, plain TLS, plaintext, or not at all. */
 export class Transport {
@@ -20,6 +22,9 @@ export class Transport {
   #isStrict = false;
   #backend: EndpointTls | undefined;
   #backendSpec: string | undefined;
+  #import: ImportTransport | undefined;
+  /** The registrations that were listed when the service stopped being an import. Their addresses are not local ones. */
+  #formerImports: ReadonlySet<string> | undefined;
 
   constructor(service: ServiceKey) {
     this.#http = { kind: "mesh", service, isTcp: false };
@@ -48,16 +53,49 @@ export class Transport {
     return true;
   }
 
+  /** Applies the service's `Import` record and the trust in its region. @returns whether anything changed */
+  updateImport(
+    regions: readonly RegionTrust[] | undefined,
+    resources: readonly DeliveredResource[] | undefined,
+    listed: () => readonly Endpoint[],
+  ): boolean {
+    const record = readRegionRecord(resources, "Import");
+    const next = record && new ImportTransport(record, trustOfRegion({ regions }, record.region));
+    if (next?.key === this.#import?.key) return false;
+    this.#import = next;
+    this.#formerImports = next ? undefined : new Set(listed().map((one) => one.registrationId));
+    this.version += 1;
+    return true;
+  }
+
+  /** The region from which the service is imported; `undefined` for a local service. */
+  get region(): string | undefined {
+    return this.#import?.region;
+  }
+
+  /** The address to dial instead of each endpoint's own address. */
+  get relay(): RelayAddress | undefined {
+    return this.#import?.relay;
+  }
+
   get isStrict(): boolean {
     return this.#isStrict;
   }
 
   /** @returns `undefined` for plaintext */
   tlsOf(endpoint: Endpoint, port?: Port): EndpointTls | undefined {
+    if (this.#import !== undefined) return this.#import.tlsOf(endpoint, port);
     if (!this.#hasIdentity && this.#backend === undefined) return undefined;
     if (!speaksMeshTls(endpoint)) return this.#backend;
     if (!this.#hasIdentity) return undefined;
     return port?.protocol === "tcp" ? this.#tcp : this.#http;
+  }
+
+  /** @returns `undefined` for a local endpoint, and for an imported one that may be dialled */
+  whyImportRefused(endpoint: Endpoint): string | undefined {
+    return this.#formerImports?.has(endpoint.registrationId)
+      ? "its service is no longer imported"
+      : this.#import?.whyRefused(endpoint);
   }
 
   /** Whether strict mode forbids the endpoint for lack of TLS. Unix sockets are exempt: they cross no network. */

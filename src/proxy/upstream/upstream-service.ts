@@ -141,7 +141,10 @@ export class UpstreamService {
   }
 
   allows(endpoint: Endpoint): boolean {
-    if (this.transport.refuses(endpoint)) return false;
+    const { transport } = this;
+    if (transport.refuses(endpoint) || transport.whyImportRefused(endpoint) !== undefined)
+      return false;
+    if (transport.relay !== undefined) return true;
     return (
       this.#sockets.allows(endpoint.address) && !isForeignLoopback(endpoint, this.#sockets.machine)
     );

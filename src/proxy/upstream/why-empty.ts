@@ -55,6 +55,9 @@ export function explainUnroutable(service: Service, decision: RoutingDecision | 
 export function explainForbidden(endpoint: Endpoint, { key, transport }: Service): string {
   const { id, address } = endpoint;
   if (transport.refuses(endpoint)) return plaintextRefusalText(key, endpoint);
+  const ofImport = transport.whyImportRefused(endpoint);
+  if (ofImport !== undefined)
+    return `endpoint ${id} cannot be used, because ${ofImport}; check \`weir regions\``;
   if (address.kind !== "unix")
     return `endpoint ${id} is at ${address.value} of another machine, which cannot be reached from here; register it with an address of that machine (--address)`;
   return `endpoint ${id} is at the unix socket ${address.value}, which this agent may not use; if it should, add the path to unixSockets in its settings`;

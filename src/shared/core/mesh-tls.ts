@@ -13,6 +13,9 @@ export const MESH_TCP_PROTOCOL = "weir-tcp";
 /** The header that gives an application its caller's SPIFFE ID. Every listener strips it from client requests. */
 export const CALLER_HEADER = "x-weir-caller";
 
+/** The header that names the region of a caller from another region. Every listener strips it from client requests. */
+export const CALLER_REGION_HEADER = "x-weir-caller-region";
+
 export function speaksMeshTls({ metadata }: { readonly metadata: Metadata }): boolean {
   return metadata.get(MESH_TLS_MARK.key) === MESH_TLS_MARK.value;
 }
@@ -29,7 +32,22 @@ export interface BackendTlsSpec {
   readonly ca?: string | undefined;
 }
 
-/** How connections to an endpoint are secured. Equal settings share one object, so pools compare by reference. */
-export type EndpointTls =
-  | { readonly kind: "mesh"; readonly service: ServiceKey; readonly isTcp: boolean }
-  | ({ readonly kind: "backend" } & BackendTlsSpec);
+export interface MeshEndpointTls {
+  readonly kind: "mesh";
+  /** The service that the endpoint must prove, by its name in its own region. */
+  readonly service: ServiceKey;
+  readonly isTcp: boolean;
+  /** The region that must have issued the endpoint's certificate. Default: this cluster. */
+  readonly region?: string | undefined;
+  /** The TLS server name that selects the endpoint at its region's relay. */
+  readonly relayName?: string | undefined;
+}
+
+export function isThroughRelay(
+  tls: EndpointTls | undefined,
+): tls is MeshEndpointTls & { readonly relayName: string } {
+  return tls?.kind === "mesh" && tls.relayName !== undefined;
+}
+
+/** How connections to an endpoint are secured. Without a relay, equal settings share one object, so pools compare by reference. */
+export type EndpointTls = MeshEndpointTls | ({ readonly kind: "backend" } & BackendTlsSpec);

@@ -25,6 +25,13 @@ export interface RegionTrust extends Pick<ClusterTrust, "trustDomain" | "roots" 
   readonly relay?: string | undefined;
 }
 
+export function trustOfRegion(
+  trust: Pick<ClusterTrust, "regions"> | undefined,
+  region: string | undefined,
+): RegionTrust | undefined {
+  return trust?.regions?.find(({ name }) => name === region);
+}
+
 /** @param holder the id of a certificate's holder, in the form `TOKEN_ID.KEY_ID` */
 export function isRevoked({ revoked }: Pick<ClusterTrust, "revoked">, holder: string): boolean {
   return revoked.includes(holder) || revoked.includes(holder.split(".")[0] ?? "");

@@ -29,7 +29,12 @@ import { echoOverWebSocket, startWebSocketServer } from "../../support/proxy/web
 
 const ca = await testAuthority();
 const CALLER = "x-weir-caller";
-const FORGED = { [CALLER]: spiffeIdOf("admin"), x_weir_caller: spiffeIdOf("admin") };
+const FORGED = {
+  [CALLER]: spiffeIdOf("admin"),
+  x_weir_caller: spiffeIdOf("admin"),
+  "x-weir-caller-region": "us",
+  "x_weir-caller_region": "us",
+};
 
 /** Starts two agents: `web`, and `orders` in front of the server at `port`. */
 async function aPair(port: number, more = "") {

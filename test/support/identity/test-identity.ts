@@ -46,7 +46,7 @@ export class TestIdentity implements MeshIdentity {
 }
 
 /** A root and an issuer in memory, with the certificates that a control plane would issue. */
-export async function testAuthority(trustDomain = "weir") {
+export async function testAuthority(trustDomain = "weir", name: string = crypto.randomUUID()) {
   const ca = async (type: "root" | "issuer", by?: { cert: string; key: string }) => {
     const key = generatePrivateKey();
     const cert = await signCertificate({
@@ -54,7 +54,7 @@ export async function testAuthority(trustDomain = "weir") {
       trustDomain,
       by: by ?? { cert: "", key },
       publicKey: publicKeyOf(key),
-      commonName: `${type} ${crypto.randomUUID()}`,
+      commonName: `${type} ${name}`,
       notBeforeMs: Date.now() - 48 * HOUR_MS,
       notAfterMs: Date.now() + 48 * HOUR_MS,
     });

@@ -243,6 +243,7 @@ export class LocalInstances {
     const placed = await this.#deps.placeInstance(configured);
     const options = { ...this.#pathOptions, connectTimeoutMs: this.#config().timeouts.connect };
     const ports = new InboundPorts(placed, options, this.#plane.security);
+    change.onRollback(() => ports.release());
     const listeners: ListenerSet = new ListenerSet(() =>
       served.hasExited ? EXITED_GRACE_MS : this.#config().closeTimeout,
     );
@@ -351,6 +352,7 @@ export class LocalInstances {
   async #close(served: ServedInstance): Promise<void> {
     await served.listeners.close();
     if (!this.#served.delete(served)) return;
+    served.ports.release();
     for (const [service, counts] of totalsOf(served)) {
       const totals = this.#formerTotals.get(service) ?? emptyOutcomeCounts();
       for (const outcome of REQUEST_OUTCOMES) totals[outcome] += counts[outcome];

@@ -1,4 +1,5 @@
 import type { MeshIdentity } from "../../../../identity/mesh-identity.ts";
+import { createHandshakeProber } from "../../../../identity/tls/handshake-prober.ts";
 import type { FilterDependencies } from "../../../../proxy/filters/filter-dependencies.ts";
 import type { InboundListenerSpec } from "../../../../proxy/inbound-listener-spec.ts";
 import type { ConnectionPermits } from "../../../../proxy/relay/connection-permits.ts";
@@ -51,6 +52,7 @@ export async function openRequestDependencies(
       openOtlpSpanWriter({ url, softwareVersion, log, drops }),
     openInbound: (spec: InboundListenerSpec, bind: BindOptions) =>
       openInboundListener(spec, { ...bind, pools, admission, identity }),
+    handshakeProber: createHandshakeProber(pools.tls.dialer),
     tunnelProber: createTunnelProber(pools.tls),
     retirePool: pools.retire.bind(pools),
     cutPool: pools.cut.bind(pools),
