@@ -62,6 +62,8 @@ export interface ConnectionDependencies {
   readonly random: Random;
   readonly log: Log;
   readonly onRenewal?: StreamDependencies["onRenewal"];
+  /** Limits every wait before a reconnect, for clients that are too few to overload a server. Default: no limit. */
+  readonly maxRetryMs?: number;
 }
 
 export interface ConnectionLoopOptions extends ConnectionDependencies {
@@ -340,7 +342,8 @@ export class ConnectionLoop {
   #wait(delayMs: number): void {
     if (this.#isStopped) return;
     this.#cancelTimer();
-    this.#cancelTimer = this.#options.clock.after(delayMs, () => this.#connect());
+    const { clock, maxRetryMs = delayMs } = this.#options;
+    this.#cancelTimer = clock.after(Math.min(delayMs, maxRetryMs), () => this.#connect());
   }
 
   #awaitServer(timeoutMs: number, expire: () => void): void {

@@ -43,13 +43,15 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
   readonly #resources = new Map<ServiceKey, AttachedResources>();
   /** Services that exist because of their resources, even without registered instances. */
   readonly #virtual = new Set<ServiceKey>();
+  /** Services that exist because they can fail over to another region. */
+  #keptListed: ReadonlySet<ServiceKey> = new Set();
   readonly #followers: Follower[] = [];
   readonly #progressListeners: ((service: ServiceKey) => void)[] = [];
   readonly #coalescer: ChangeBatcher;
   readonly #restarts: RestartPublisher;
   #isUrgent = false;
   #inherit: Inherit = (_key, own) => own;
-  readonly #attachedTo = (key: ServiceKey): AttachedResources | undefined =>
+  readonly attachedTo = (key: ServiceKey): AttachedResources | undefined =>
     this.#inherit(key, this.#resources.get(key));
   #weightOf: Weigh = (_key, { weight }) => weight;
   #isWithheld: (key: ServiceKey, registered: Endpoint) => boolean = () => false;
@@ -90,9 +92,9 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
     if (record.isDraining) this.#isUrgent = true;
   }
 
-  /** Queues an endpoint for publication although its content has not changed. */
-  republish(key: ServiceKey, endpoint: Endpoint): void {
-    this.#stage(key).stage(endpoint);
+  /** Queues an endpoint or a removal for publication, without a change in the registry. */
+  republish(key: ServiceKey, change: Endpoint | EndpointRemoval): void {
+    this.#stage(key).stage(change);
   }
 
   removed(record: InstanceRecord, reason: RemovalReason): void {
@@ -103,7 +105,7 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
     this.#isUrgent = true;
   }
 
-  serviceChanged(service: RegisteredService): void {
+  serviceChanged(service: Pick<RegisteredService, "key" | "defaults">): void {
     this.#stage(service.key).stageDefaults(service.defaults);
   }
 
@@ -111,7 +113,18 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
     const service = this.#services.get(key);
     if (service === undefined) return;
     service.isRegistered = false;
-    if (!this.#virtual.has(key)) this.#stage(key).stageEnd();
+    if (!this.#virtual.has(key) && !this.#keptListed.has(key)) this.#stage(key).stageEnd();
+  }
+
+  /** Sets the services that can fail over, and therefore exist without instances. `publish` sends the change. */
+  keepListed(keys: ReadonlySet<ServiceKey>): void {
+    this.commit();
+    const former = this.#keptListed;
+    this.#keptListed = keys;
+    for (const key of former)
+      if (!keys.has(key) && !this.#services.get(key)?.isRegistered) this.forgotten(key);
+    for (const key of keys)
+      if (!this.find(key)?.exists) this.#stage(key).stageOverrides(this.#overrides.get(key));
   }
 
   /** Overrides the registered defaults; `undefined` removes the operator's policy. `publish` sends the change. */
@@ -158,9 +171,10 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
     this.refreshRecord(key);
   }
 
-  /** Sets the function that adds a namespace's resources to those of its services, including future services. */
+  /** Adds a function that extends the resources of all services, including future ones, such as by a namespace's. */
   inheritWith(inherit: Inherit): void {
-    this.#inherit = inherit;
+    const former = this.#inherit;
+    this.#inherit = (key, own) => inherit(key, former(key, own));
   }
 
   /** Rebuilds a service's record after its own or its inherited resources have changed. `publish` sends the change. */
@@ -211,7 +225,7 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
 
   /** The resources that agents receive for a service, even before its first instance is published. */
   resourcesOf(key: ServiceKey): readonly DeliveredResource[] | undefined {
-    return this.#attachedTo(key)?.list;
+    return this.attachedTo(key)?.list;
   }
 
   views(): ServiceView[] {
@@ -270,7 +284,7 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
     for (const service of this.#staged) {
       const { view } = service;
       const before = view.version;
-      service.commit(version, this.#weigh, this.#attachedTo);
+      service.commit(version, this.#weigh, this.attachedTo);
       this.#restarts.update(view, version);
       for (const follower of this.#followers) {
         if (follower.changed(view, before)) isFollowed = true;

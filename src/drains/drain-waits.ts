@@ -19,6 +19,7 @@ import type { ServiceKey } from "../shared/core/names.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { drainVerdict } from "./core/drain-verdict.ts";
 import { PeerDrainPoller } from "./drain-polls.ts";
+import { StandInConfirmation, type StandIns } from "./stand-ins.ts";
 
 export interface DrainResult {
   readonly outcome: "safe" | "deadline";
@@ -47,6 +48,7 @@ export interface DrainWaiterOptions {
   readonly peers: Peers;
   /** Selects the endpoints of a service that agents may call; `undefined` if they may call all. */
   readonly allowedEndpoints: (view: ServiceView) => EndpointFilter | undefined;
+  readonly standIns: StandIns;
   readonly delivery: {
     servicesOf(key: DeliveryQuestion["resource"]["key"]): readonly ServiceKey[];
     pending(resource: DeliveryQuestion["resource"], replicaId: string): PendingAgent[];
@@ -82,10 +84,19 @@ export class DrainWaiter {
     deadlineMs: number,
     signal: AbortSignal,
   ): Promise<DrainResult> {
-    const { clock, peers, replicaId } = this.#options;
+    const { clock, peers, replicaId, standIns } = this.#options;
     const startedMs = clock.nowMs();
     const polls = new PeerDrainPoller(peers, replicaId, clock);
     let lostAgentIds: readonly string[] = [];
+    const confirmation = new StandInConfirmation(
+      async () => ("resource" in question ? undefined : standIns.confirm(question)),
+      clock,
+    );
+    const query = (): PendingAgentsQuery => ({
+      ...question,
+      lostAgentIds,
+      standIn: confirmation.target,
+    });
     let waitMs = FIRST_RECHECK_MS;
     return new Promise((resolve) => {
       let cancelTimer: (() => void) | undefined;
@@ -100,7 +111,7 @@ export class DrainWaiter {
       const wait: Wait = {
         check: () => {
           if (isFinished) return;
-          const verdict = this.#verdict({ ...question, lostAgentIds }, polls);
+          const verdict = this.#verdict(query(), polls);
           ({ lostAgentIds } = verdict);
           const { pending, agentCount } = verdict;
           const waitedMs = clock.nowMs() - startedMs;
@@ -108,10 +119,11 @@ export class DrainWaiter {
           const isOver = (waitedMs >= deadlineMs && polls.hasAsked) || signal.aborted;
           const outcome = isDrainSafe(pending) ? "safe" : "deadline";
           if (outcome === "safe" || isOver) finish({ outcome, pending, waitedMs, agentCount });
+          else confirmation.refresh(pending);
         },
       };
       const recheck = (): void => {
-        polls.ask({ ...question, lostAgentIds }, wait.check);
+        polls.ask(query(), wait.check);
         const leftMs = deadlineMs - (clock.nowMs() - startedMs);
         const nextMs = leftMs > 0 ? Math.max(1, Math.min(waitMs, leftMs)) : RECHECK_MS;
         cancelTimer = clock.after(nextMs, () => {
@@ -138,22 +150,29 @@ export class DrainWaiter {
       : [...new Map(agents.map((one) => [one.agentId, one])).values()];
   }
 
-  #undrained(question: DrainQuestion, agents: readonly ServiceAgent[]): PendingAgent[] {
+  #undrained(
+    question: DrainQuestion & PendingAgentsQuery,
+    agents: readonly ServiceAgent[],
+  ): PendingAgent[] {
     const { discovery, registry, replicaId } = this.#options;
     const { service, instanceId, registrationId } = question;
     // A peer may ask about a service that is unknown here. The lookup must not create the service.
     const view = discovery.find(service);
     const hasEnded = registry.find(question) === undefined;
     const endedSince = view && hasEnded ? this.#endedSince(question, view.version) : undefined;
-    return pendingAgents({
+    const other =
+      view?.otherSince(instanceId, this.#options.allowedEndpoints(view)) ??
+      (question.standIn && this.#options.standIns.usedSince(question, question.standIn, agents));
+    const pending = pendingAgents({
       registrationId,
       agents,
       replicaId,
       settlesInMs: this.#settlesInMs(),
       hasEnded,
-      otherSince: view?.otherSince(instanceId, this.#options.allowedEndpoints(view)),
+      otherSince: typeof other === "number" ? other : undefined,
       outSince: view?.outSince(question) ?? endedSince,
     });
+    return Array.isArray(other) ? [...pending, ...other] : pending;
   }
 
   #undelivered({ resource }: DeliveryQuestion): PendingAgent[] {

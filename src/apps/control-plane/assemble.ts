@@ -157,7 +157,12 @@ export function assembleReplica(
   const watches = new WatchSessions({ ...streams, ...others, limits, hasKnownAll, silentMsOf });
   const { resources, delivery, storeHealth } = resourcesOf(options, discovery, cluster);
   const shared = { registry, discovery, traffic, turnover, delivery, sharedClock };
-  const features = assembleFeatures({ ...options, ...shared, cluster: options.cluster });
+  const features = assembleFeatures({
+    ...options,
+    ...shared,
+    ...{ watches, resources, streams: { ...streams, ...others } },
+    cluster: options.cluster,
+  });
   limits.follow(delivery);
   const peers = cluster?.calls ?? NO_PEERS;
   const renewals = new Renewals(registry, clock, peers);
@@ -166,6 +171,7 @@ export function assembleReplica(
   const waits = { clock, discovery, registry: records, replicaId, settlesAtMs, peers, delivery };
   const drains = new DrainWaiter({
     ...waits,
+    standIns: features.standIns,
     allowedEndpoints: (view) => transportRulesOf(view.resources, options.trust?.()?.mode).isAllowed,
   });
   const operations = { registry, sessions, discovery, renewals, operatorDrains, drains };

@@ -11,6 +11,7 @@ import { identity } from "./identity/feature.ts";
 import { limits } from "./limits/feature.ts";
 import { ownNats } from "./own-nats/feature.ts";
 import { policies } from "./policies/feature.ts";
+import { regions } from "./regions/feature.ts";
 import type { ResourceKind } from "./resources/kind.ts";
 import { rights } from "./rights/feature.ts";
 import { rollouts } from "./rollouts/feature.ts";
@@ -70,6 +71,7 @@ const FEATURES = {
   rights,
   routes,
   rollouts,
+  regions,
   xds,
   backups,
   gateways,

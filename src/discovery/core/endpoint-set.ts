@@ -66,6 +66,11 @@ export class EndpointSet {
     return this.#endpoints;
   }
 
+  /** The number of stored endpoints, including unusable ones. */
+  get size(): number {
+    return this.#slots.size;
+  }
+
   /** The number of endpoints that are retained, or left unchanged, only because the server is unsettled. */
   get heldCount(): number {
     return this.#heldCount;

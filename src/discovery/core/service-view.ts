@@ -179,6 +179,10 @@ export class ServiceView {
     this.#remember(removal.id, version);
   }
 
+  get(id: InstanceId): Endpoint | undefined {
+    return this.#endpoints.get(id);
+  }
+
   lists({ id, registrationId }: Endpoint): boolean {
     return this.#endpoints.get(id)?.registrationId === registrationId;
   }

@@ -1,6 +1,7 @@
 import { digestsEqual } from "../../shared/core/digest.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
+import { splitImportKey } from "../../shared/core/regions.ts";
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { runInSlices } from "../../shared/timing/in-slices.ts";
@@ -8,8 +9,10 @@ import type { ServiceView } from "../core/service-view.ts";
 import type { UnackedUpdate } from "../core/subscription.ts";
 import type { ResumeToken } from "../core/update.ts";
 import type { DiscoveryForFollowers } from "../follower.ts";
+import type { ImportedServices } from "../imported-services.ts";
 import type { UpdateEncoder } from "../update-encoder.ts";
-import { WatchedService } from "./watched-service.ts";
+import type { WatchedService } from "./watched-service.ts";
+import { WatchedServiceTable } from "./watched-services.ts";
 import type { StreamSubscription, Watcher } from "./watcher.ts";
 
 /** A watcher that acknowledges nothing for this long is disconnected, which frees its memory. */
@@ -31,10 +34,8 @@ export class UpdateBroadcaster {
   slowCount = 0;
   readonly #clock: Clock;
   readonly #discovery: DiscoveryForFollowers;
-  readonly #encoder: UpdateEncoder;
   readonly #positions: () => readonly OriginPosition[];
-  /** Services with at least one subscribed stream. */
-  readonly #services = new Map<ServiceKey, WatchedService>();
+  readonly #services: WatchedServiceTable;
   readonly #all = new Set<Watcher>();
 
   constructor(
@@ -46,22 +47,36 @@ export class UpdateBroadcaster {
     this.#positions = positions;
     this.#clock = clock;
     this.#discovery = discovery;
-    this.#encoder = encoder;
+    this.#services = new WatchedServiceTable(discovery, encoder);
+  }
+
+  serveImports(imports: ImportedServices): void {
+    this.#services.imports = imports;
+    imports.published.follow({
+      changed: (...change) => this.changed(...change),
+      agentsOf: () => [],
+    });
+    imports.onChange(() => this.#refreshImports());
+  }
+
+  isImport(view: ServiceView): boolean {
+    return this.#services.isImport(view);
   }
 
   /** Sends a change to the service's watchers, in one shared frame where possible. @returns whether it has watchers */
   changed(view: ServiceView, before: number): boolean {
-    const isWatched = this.#services.has(view.key) || (view.exists && this.#all.size > 0);
+    const isWatched = this.#services.get(view) || (view.exists && this.#all.size > 0);
     if (!isWatched) return false;
-    const service = this.#serviceOf(view.key);
+    const service = this.#services.hold(view);
     this.#joinAll(service);
     service.changed(view.version > before);
     const nowMs = this.#clock.nowMs();
     const canDelta = view.version > before && view.canDeltaFrom(before);
+    const isComplete = this.#isComplete(view);
     let update: UnackedUpdate | undefined;
     for (const subscription of service.subscribers) {
       const { watcher } = subscription;
-      const isSettled = this.#isSettledFor(watcher);
+      const isSettled = isComplete && !watcher.isBehind;
       const isEven =
         canDelta &&
         subscription.busy === undefined &&
@@ -79,6 +94,7 @@ export class UpdateBroadcaster {
         this.pump(watcher);
       }
     }
+    this.#services.releaseIfUnused(view);
     return true;
   }
 
@@ -93,21 +109,17 @@ export class UpdateBroadcaster {
   caughtUp(watcher: Watcher): void {
     watcher.isBehind = false;
     this.#discovery.commit();
-    if (this.#isSettledFor(watcher) && this.watchers.has(watcher)) this.#settleFor(watcher);
+    if (this.#discovery.isComplete && this.watchers.has(watcher)) this.#settleFor(watcher);
   }
 
   subscribersOf(key: ServiceKey): Iterable<StreamSubscription> {
-    return this.#services.get(key)?.subscribers ?? [];
+    return this.#services.get(this.#discovery.find(key))?.subscribers ?? [];
   }
 
   subscribe(watcher: Watcher, key: ServiceKey, resume: ResumeToken | undefined): void {
-    const service = this.#serviceOf(key);
-    const { view, subscribers } = service;
     const known = watcher.subscriptions.get(key);
-    if (known !== undefined) {
-      watcher.remove(known, this.#clock.nowMs());
-      subscribers.delete(known);
-    }
+    if (known !== undefined) this.#drop(watcher, known);
+    const { view, subscribers } = this.#services.holdFor(watcher, key);
     const subscription = watcher.add(view);
     subscribers.add(subscription);
     if (resume !== undefined && view.exists && !watcher.hello.simple)
@@ -117,9 +129,9 @@ export class UpdateBroadcaster {
   }
 
   subscribeAll(watcher: Watcher): void {
-    for (const { key, exists } of this.#discovery.views()) {
+    for (const { key } of this.#services.existingFor(watcher)) {
       // Leave an existing subscription alone, so that it keeps its cursor and resume token.
-      if (exists && !watcher.subscriptions.has(key)) this.subscribe(watcher, key, undefined);
+      if (!watcher.subscriptions.has(key)) this.subscribe(watcher, key, undefined);
     }
     this.#all.add(watcher);
     for (const subscription of [...watcher.subscriptions.values()])
@@ -155,8 +167,8 @@ export class UpdateBroadcaster {
       chunkBytes += chunks?.frameAt(chunks.next - 1)?.bytes.length ?? 0;
       if (chunkBytes > CHUNK_BYTES_A_TURN)
         return void this.#clock.after(0, () => this.pump(watcher));
-      const service = this.#serviceOf(subscription.view.key);
-      const isSettled = this.#isSettledFor(watcher);
+      const service = this.#services.hold(subscription.view);
+      const isSettled = this.#isComplete(subscription.view) && !watcher.isBehind;
       const step = { subscription, service, isSettled, nowMs: this.#clock.nowMs() };
       if (watcher.hello.simple ? sendList(step, this.#positions) : sendNext(step)) continue;
       watcher.clean(subscription);
@@ -179,8 +191,23 @@ export class UpdateBroadcaster {
     }
   }
 
-  #isSettledFor({ isBehind }: Watcher): boolean {
-    return this.#discovery.isComplete && !isBehind;
+  #isComplete(view: ServiceView): boolean {
+    const isCurrent = !this.isImport(view) || this.#services.imports?.isCurrent(view.key) === true;
+    return this.#discovery.isComplete && isCurrent;
+  }
+
+  /** Moves subscriptions between an import and the local service of its name, and confirms the current imports. */
+  #refreshImports(): void {
+    const named = this.#services.all().filter(({ view }) => splitImportKey(view.key));
+    for (const subscription of named.flatMap(({ subscribers }) => [...subscribers])) {
+      const { watcher, view } = subscription;
+      if (watcher.subscriptions.get(view.key) !== subscription) continue;
+      if (!this.#services.isFor(watcher, view)) this.subscribe(watcher, view.key, undefined);
+      else if (subscription.lastSent !== "settled") {
+        watcher.markDirty(subscription);
+        this.pump(watcher);
+      }
+    }
   }
 
   #settleFor(watcher: Watcher): void {
@@ -188,14 +215,6 @@ export class UpdateBroadcaster {
       if (subscription.lastSent !== "settled") watcher.markDirty(subscription);
     }
     this.pump(watcher);
-  }
-
-  #serviceOf(key: ServiceKey): WatchedService {
-    const known = this.#services.get(key);
-    if (known !== undefined) return known;
-    const service = new WatchedService(this.#discovery.hold(key), this.#encoder);
-    this.#services.set(key, service);
-    return service;
   }
 
   #resume(subscription: StreamSubscription, resume: ResumeToken): void {
@@ -218,7 +237,8 @@ export class UpdateBroadcaster {
     const { view, subscribers } = service;
     if (view.exists && !service.isJoinedByAll) {
       for (const watcher of this.#all)
-        if (!watcher.subscriptions.has(view.key)) subscribers.add(watcher.add(view));
+        if (!watcher.subscriptions.has(view.key) && this.#services.isFor(watcher, view))
+          subscribers.add(watcher.add(view));
     }
     service.isJoinedByAll = view.exists;
   }
@@ -234,13 +254,10 @@ export class UpdateBroadcaster {
   }
 
   #drop(watcher: Watcher, subscription: StreamSubscription): void {
-    const { key } = subscription.view;
+    const { view } = subscription;
     watcher.remove(subscription, this.#clock.nowMs());
-    const service = this.#services.get(key);
-    service?.subscribers.delete(subscription);
-    if (service === undefined || service.subscribers.size > 0) return;
-    this.#services.delete(key);
-    this.#discovery.release(key);
+    this.#services.get(view)?.subscribers.delete(subscription);
+    this.#services.releaseIfUnused(view);
   }
 }
 

@@ -90,6 +90,9 @@ export class OpenWatchStream implements WatchSession {
 
   reportInFlight(reports: readonly InFlightReport[]): void {
     for (const report of reports) {
+      const view = this.#watcher.subscriptions.get(keyOf(report))?.view;
+      // A foreign instance may have the registration id of a local one.
+      if (view !== undefined && this.#context.fanOut.isImport(view)) continue;
       this.#watcher.reported(report);
       this.#context.discovery.progressed(serviceKey(report.namespace, report.service));
     }

@@ -11,6 +11,7 @@ import { agentRunKey } from "../core/drain-state/agent-run.ts";
 import type { ServiceAgent } from "../core/drain-state/drain-barrier.ts";
 import type { ServiceView } from "../core/service-view.ts";
 import type { DiscoveryForFollowers, Follower } from "../follower.ts";
+import type { ImportedServices } from "../imported-services.ts";
 import type { UpdateEncoder } from "../update-encoder.ts";
 import type { WatchHello, WatchSession, WatchSink } from "../watch-service.ts";
 import { AckLatencyHistogram } from "./ack-times.ts";
@@ -53,6 +54,8 @@ export interface WatchSessionsOptions {
   readonly encoder: UpdateEncoder;
   readonly peers: () => readonly ReplicaAddress[];
   readonly turnover: StreamTurnover;
+  /** Default: `HEARTBEAT_INTERVAL_MS`. */
+  readonly heartbeatIntervalMs?: number;
   /** Receives agents' traffic reports. Default: reports are dropped. */
   readonly traffic?: (traffic: ServiceTraffic) => void;
   readonly drops?: ReplicaDropCounter;
@@ -69,7 +72,7 @@ export interface WatchSessionsOptions {
 export class WatchSessions implements Follower {
   readonly replicaId: string;
   readonly epoch: number;
-  readonly heartbeatIntervalMs = HEARTBEAT_INTERVAL_MS;
+  readonly heartbeatIntervalMs: number;
   readonly ackTimes = new AckLatencyHistogram();
   readonly questions: PendingTapQuestions;
   readonly peers: () => readonly ReplicaAddress[];
@@ -91,6 +94,7 @@ export class WatchSessions implements Follower {
     this.replicaId = options.replicaId;
     this.epoch = discovery.epoch;
     this.peers = options.peers;
+    this.heartbeatIntervalMs = options.heartbeatIntervalMs ?? HEARTBEAT_INTERVAL_MS;
     this.#options = options;
     this.#fanOut = new UpdateBroadcaster(
       clock,
@@ -161,6 +165,11 @@ export class WatchSessions implements Follower {
       void this.#catchUp(watcher, held, hello.seen, whenCaughtUp);
     }
     return new OpenWatchStream(watcher, held, this.#context);
+  }
+
+  /** Offers the services of other regions to the agents that have the capability `regions`. */
+  serveImports(imports: ImportedServices): void {
+    this.#fanOut.serveImports(imports);
   }
 
   changed(view: ServiceView, before: number): boolean {
@@ -289,7 +298,7 @@ export class WatchSessions implements Follower {
 
   #scheduleBeat(): () => void {
     const { clock } = this.#options;
-    return clock.after(HEARTBEAT_INTERVAL_MS / HEARTBEAT_SLOTS, () => {
+    return clock.after(this.heartbeatIntervalMs / HEARTBEAT_SLOTS, () => {
       const slot = this.#slots[this.#slot++ % HEARTBEAT_SLOTS];
       const reportSeconds = reportIntervalSeconds(this.size);
       for (const watcher of slot ?? [])

@@ -105,6 +105,7 @@ function questionToWire(question: PendingAgentsQuery): PendingCall {
     lease: drain && leaseToWire(drain),
     operatorRevision: BigInt(drain?.operatorRevision ?? 0),
     lostAgentIds: [...question.lostAgentIds],
+    standIn: question.standIn,
     resource: resource?.key ?? "",
     resourceRevision: BigInt(resource?.revision ?? 0),
   };
@@ -127,6 +128,7 @@ function questionFromWire(message: PendingCall): PendingAgentsQuery {
     registrationId,
     operatorRevision: safeIntegerFromWire(message.operatorRevision, "operator_revision"),
     lostAgentIds: message.lostAgentIds,
+    ...(message.standIn && { standIn: message.standIn as ServiceKey }),
   };
 }
 

@@ -22,6 +22,8 @@ export interface DeliveryQuestion {
 export type PendingAgentsQuery = (DrainQuestion | DeliveryQuestion) & {
   /** Agents that disconnected from other replicas. The reply lists those that are connected to the queried replica. */
   readonly lostAgentIds: readonly string[];
+  /** A failover target whose region has confirmed that it can replace the last local instance. */
+  readonly standIn?: ServiceKey | undefined;
 };
 
 export interface PendingAgentsAnswer {

@@ -431,6 +431,8 @@ export interface PendingCall {
   resource: string;
   /** The revision of `resource` that agents must have. */
   resourceRevision: bigint;
+  /** A failover target, as `NAMESPACE/SERVICE`, whose region has confirmed that it can replace the last local instance. */
+  standIn?: string | undefined;
 }
 
 /** The response to a Call. The kind of reply matches the kind of call, unless the call failed. */
@@ -2197,7 +2199,14 @@ export const RenewCall: MessageFns<RenewCall> = {
 };
 
 function createBasePendingCall(): PendingCall {
-  return { lease: undefined, operatorRevision: 0n, lostAgentIds: [], resource: "", resourceRevision: 0n };
+  return {
+    lease: undefined,
+    operatorRevision: 0n,
+    lostAgentIds: [],
+    resource: "",
+    resourceRevision: 0n,
+    standIn: undefined,
+  };
 }
 
 export const PendingCall: MessageFns<PendingCall> = {
@@ -2222,6 +2231,9 @@ export const PendingCall: MessageFns<PendingCall> = {
         throw new globalThis.Error("value provided for field message.resourceRevision of type uint64 too large");
       }
       writer.uint32(40).uint64(message.resourceRevision);
+    }
+    if (message.standIn !== undefined) {
+      writer.uint32(50).string(message.standIn);
     }
     return writer;
   },
@@ -2277,6 +2289,14 @@ export const PendingCall: MessageFns<PendingCall> = {
             }
 
             message.resourceRevision = reader.uint64() as bigint;
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.standIn = reader.string();
             continue;
           }
         }

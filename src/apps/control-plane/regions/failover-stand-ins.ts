@@ -1,0 +1,122 @@
+import type {
+  PendingAgent,
+  ServiceAgent,
+} from "../../../discovery/core/drain-state/drain-barrier.ts";
+import type { DrainQuestion } from "../../../discovery/core/drain-state/drain-question.ts";
+import type { ServiceView } from "../../../discovery/core/service-view.ts";
+import { Subscription } from "../../../discovery/core/subscription.ts";
+import { withRegisteredWeight } from "../../../discovery/core/weighted-endpoint.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
+import type { StreamSubscription } from "../../../discovery/watch/watcher.ts";
+import type { StandIns } from "../../../drains/stand-ins.ts";
+import type { InstanceId, ServiceKey } from "../../../shared/core/names.ts";
+import {
+  matchesService,
+  REGIONS_CAPABILITY,
+  readRegionRecord,
+} from "../../../shared/core/regions.ts";
+import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import type { Imports } from "./imports.ts";
+
+export interface FailoverStandInsOptions {
+  readonly clock: Clock;
+  readonly discovery: Discovery;
+  readonly imports: Imports;
+}
+
+interface UsableTarget {
+  readonly view: ServiceView;
+  /** The version of the import since which it has a usable instance. */
+  readonly since: number;
+  readonly callers: readonly string[];
+}
+
+/** A version of a local service that was published after all of its agents knew the target. */
+interface Handover {
+  readonly target: UsableTarget;
+  version?: number;
+}
+
+/** Decides whether a failover target can replace the last local instance of a service. */
+export class FailoverStandIns implements StandIns {
+  readonly #options: FailoverStandInsOptions;
+  readonly #handovers = new WeakMap<ServiceView, Handover>();
+
+  constructor(options: FailoverStandInsOptions) {
+    this.#options = options;
+  }
+
+  async confirm(question: DrainQuestion): Promise<ServiceKey | undefined> {
+    const keys = this.#targetsOf(question).map(({ view }) => view.key);
+    const answers = await Promise.all(keys.map((key) => this.#options.imports.confirm(key)));
+    return keys.find((_, i) => answers[i]);
+  }
+
+  usedSince(
+    question: DrainQuestion,
+    key: ServiceKey,
+    agents: readonly ServiceAgent[],
+  ): number | PendingAgent[] {
+    const view = this.#options.discovery.find(question.service);
+    const target = this.#targetsOf(question).find((one) => one.view.key === key);
+    if (view === undefined || target === undefined) return [];
+    const pending = agents.flatMap((agent): PendingAgent[] => {
+      const why = whyNoFailover(agent, target);
+      const detail = `it cannot fail over to ${key}, because ${why}`;
+      return why === "" ? [] : [{ agentId: agent.agentId, kind: "last-endpoint", detail }];
+    });
+    if (pending.length === 0) return this.#handoverOf(view, target).version ?? [];
+    this.#handovers.delete(view);
+    return pending;
+  }
+
+  #targetsOf({ service, instanceId }: DrainQuestion): UsableTarget[] {
+    const { discovery, imports } = this.#options;
+    const local = discovery.find(service);
+    const isTcp = local?.get(instanceId)?.ports.some(({ protocol }) => protocol === "tcp");
+    const { targets = [] } = readRegionRecord(local?.resources, "Failover") ?? {};
+    return targets.flatMap(({ service: key, skipsTcp }) => {
+      const view = imports.covers(key) ? imports.published.find(key) : undefined;
+      const since = view?.otherSince("" as InstanceId);
+      if (view === undefined || since === undefined || (skipsTcp && isTcp)) return [];
+      return { view, since, callers: readRegionRecord(view.resources, "Import")?.callers ?? [] };
+    });
+  }
+
+  /** Agents may have used the instance as a last resort, and report such requests only with a new version. */
+  #handoverOf(view: ServiceView, target: UsableTarget): Handover {
+    const known = this.#handovers.get(view);
+    if (known?.target.view === target.view && known.target.since === target.since) return known;
+    const { clock, discovery } = this.#options;
+    const handover: Handover = { target };
+    this.#handovers.set(view, handover);
+    // A drain can be checked while a version is being published.
+    clock.after(0, () => {
+      discovery.commit();
+      const [any] = view.endpoints();
+      if (any !== undefined) discovery.republish(view.key, withRegisteredWeight(any));
+      discovery.commit();
+      handover.version = view.version;
+    });
+    return handover;
+  }
+}
+
+function whyNoFailover(agent: ServiceAgent, { view, since, callers }: UsableTarget): string {
+  // The drain waits for such an agent anyway, unless another replica now reports on it.
+  if (agent.lostForMs !== undefined && agent.callsBefore === undefined) return "";
+  const own = agent instanceof Subscription ? (agent as StreamSubscription) : undefined;
+  if (!own?.watcher.can(REGIONS_CAPABILITY))
+    return "only agents, gateways and libraries of this release with an identity can";
+  const caller = parseSpiffeId(own.watcher.hello.identity ?? "")?.name as ServiceKey | undefined;
+  // An instance's agent watches its own service for the access rules.
+  if (caller !== undefined && caller !== own.view.key && !matchesService(callers, caller))
+    return `the other region's callers do not include ${caller}`;
+  const imported = own.watcher.subscriptions.get(view.key);
+  const isKnown =
+    imported?.view === view &&
+    imported.ackedVersion >= since &&
+    own.whyNotConfigured(own.view.serviceVersion, undefined) === "";
+  return isKnown ? "" : "it has not acknowledged the instances of that service yet";
+}

@@ -1,0 +1,39 @@
+import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
+import { serviceOfResource } from "../../../shared/core/resource.ts";
+import { POLICY } from "../policies/policy-kind.ts";
+import type { ResourceDelivery } from "../resources/delivery.ts";
+import { FailoverStandIns } from "./failover-stand-ins.ts";
+import { REGION } from "./region-kind.ts";
+import { Regions, type RegionsOptions } from "./regions.ts";
+
+export interface RegionsDependencies extends RegionsOptions {
+  readonly delivery: ResourceDelivery;
+  readonly watches: WatchSessions;
+}
+
+/** Shares services with other clusters. */
+export const regions = {
+  kinds: [REGION],
+  assemble(parts: RegionsDependencies) {
+    const running = new Regions(parts);
+    const { imports } = running;
+    parts.watches.serveImports(imports);
+    parts.delivery.follow(REGION, (key, spec) => running.configure(key, spec));
+    parts.delivery.follow(POLICY, (key, { balancing } = {}) =>
+      imports.published.setPolicyOverrides(
+        key,
+        balancing === undefined ? undefined : { balancing },
+      ),
+    );
+    return { regions: running, standIns: new FailoverStandIns({ ...parts, imports }) };
+  },
+  open(parts: Pick<RegionsOptions, "resources"> & { regions: Regions }) {
+    const { published } = parts.regions.imports;
+    // Local resources, such as a Route, can configure an import by its local name.
+    const stop = parts.resources.store.watch((key) => {
+      published.refreshRecord(serviceOfResource(key));
+      published.commit();
+    });
+    return { api: undefined, stop, endStreams: () => parts.regions.endStreams() };
+  },
+};

@@ -1,0 +1,187 @@
+import { z } from "zod";
+import type { WatchedService, WatchedServices } from "../../../client/endpoint-watch.ts";
+import type { SavedService } from "../../../client/last-known-good.ts";
+import type { EndpointUpdateResult } from "../../../discovery/core/apply-result.ts";
+import { EndpointSet } from "../../../discovery/core/endpoint-set.ts";
+import type { EndpointsUpdate, WatchUpdate } from "../../../discovery/core/update.ts";
+import { EMPTY_DIGEST } from "../../../shared/core/digest.ts";
+import type { EndpointRemoval } from "../../../shared/core/endpoint.ts";
+import type { ServiceDefaults } from "../../../shared/core/instance.ts";
+import {
+  isName,
+  type ServiceKey,
+  serviceKey,
+  splitServiceKey,
+} from "../../../shared/core/names.ts";
+import { readRegionRecord } from "../../../shared/core/regions.ts";
+import { DEFAULT_QUOTAS } from "../rights/core/rulebook.ts";
+import { regionRecord } from "./core/derived-records.ts";
+import { servicePatterns } from "./region-kind.ts";
+
+const MAX_SERVICES = 5_000;
+
+/** A region may use as much of a replica's memory as one local identity. */
+const MAX_INSTANCES = DEFAULT_QUOTAS.instances;
+
+/** A watch of all services does not mark the end of the list, but a later subscription is answered after the list. */
+export const END_OF_LIST = serviceKey("weir", "end-of-exports");
+
+/** No exporter has this epoch, so the token causes a snapshot. */
+const NO_POSITION = { epoch: 0, version: 0, digest: EMPTY_DIGEST };
+
+const exportRecord = z.object({ regions: z.tuple([z.object({ callers: servicePatterns })]) });
+
+export interface ForeignService extends WatchedService {
+  set: EndpointSet;
+  defaults: ServiceDefaults | undefined;
+  callers: readonly string[];
+  /** Whether a settled exporter has confirmed the endpoints on the current stream. */
+  isCurrent: boolean;
+  /** The service's part of the instance quota, including an incomplete snapshot. */
+  count: number;
+  isOverQuota: boolean;
+}
+
+export interface ImportCacheListener {
+  recordChanged(service: ForeignService): void;
+  endpointsChanged(service: ForeignService, removals: readonly EndpointRemoval[]): void;
+  deleted(key: ServiceKey): void;
+  becameCurrent(): void;
+}
+
+/** The services that one region exports, under that region's names. Limits and validates what the region sends. */
+export class ImportCache implements WatchedServices {
+  readonly wantsAll = true;
+  /** Whether a settled exporter has listed all of its services on the current stream. */
+  isListed = false;
+  readonly #services = new Map<ServiceKey, ForeignService>();
+  readonly #listener: ImportCacheListener;
+  #count = 0;
+  #hasSkippedServices = false;
+
+  constructor(listener: ImportCacheListener) {
+    this.#listener = listener;
+  }
+
+  get problems(): string[] {
+    const remedy = "export fewer services in that region";
+    const frozen = [...this.#services.values()].filter(({ isOverQuota }) => isOverQuota);
+    return [
+      ...(this.#hasSkippedServices
+        ? [`the region exports more than the limit of ${MAX_SERVICES} services; ${remedy}`]
+        : []),
+      ...frozen.map(
+        ({ key }) =>
+          `${key} is not updated, because the region exports more than the limit of ${MAX_INSTANCES} instances; ${remedy}`,
+      ),
+    ];
+  }
+
+  entries(): Iterable<ForeignService> {
+    return this.#services.values();
+  }
+
+  entry(key: ServiceKey): ForeignService | undefined {
+    return this.#services.get(key);
+  }
+
+  /** Call when a stream opens, because the new exporter has confirmed nothing yet. */
+  unconfirm(): void {
+    this.isListed = false;
+    this.#hasSkippedServices = false;
+    for (const service of this.#services.values()) service.isCurrent = false;
+  }
+
+  apply(update: WatchUpdate, epoch: number): EndpointUpdateResult | undefined {
+    if (update.type === "service") {
+      const service = this.#record(update);
+      if (service !== undefined) this.#listener.recordChanged(service);
+      return undefined;
+    }
+    const key = serviceKey(update.namespace, update.service);
+    if (key === END_OF_LIST && update.settled) {
+      this.isListed = true;
+      this.#listener.becameCurrent();
+    }
+    const service = this.#services.get(key);
+    return service && this.#applyEndpoints(service, update, epoch);
+  }
+
+  restore(saved: readonly SavedService[]): void {
+    for (const one of saved) {
+      const service = this.#record(one);
+      if (service === undefined) continue;
+      service.set.restore(one.endpoints, one.resume);
+      this.#recount(service, one.endpoints.length);
+    }
+  }
+
+  saved(): SavedService[] {
+    return Array.from(this.#services.values(), ({ key, set, defaults, callers }) => ({
+      ...splitServiceKey(key),
+      ...(defaults && { defaults }),
+      resources: [regionRecord("Export", { regions: [{ name: "", callers }] })],
+      endpoints: set.endpoints(),
+      resume: set.resumeToken() ?? NO_POSITION,
+    }));
+  }
+
+  #record(record: SavedService | (WatchUpdate & { type: "service" })): ForeignService | undefined {
+    if (!isName(record.namespace) || !isName(record.service)) return undefined;
+    const key = serviceKey(record.namespace, record.service);
+    const known = this.#services.get(key);
+    if (known === undefined && this.#services.size >= MAX_SERVICES) {
+      this.#hasSkippedServices = true;
+      return undefined;
+    }
+    const service = Object.assign(
+      known ?? { key, set: new EndpointSet(), isCurrent: false, count: 0, isOverQuota: false },
+      { defaults: record.defaults, callers: callersOf(record) },
+    );
+    this.#services.set(key, service);
+    return service;
+  }
+
+  #applyEndpoints(
+    service: ForeignService,
+    update: EndpointsUpdate,
+    epoch: number,
+  ): EndpointUpdateResult {
+    const [former, wasCurrent] = [service.set.endpoints(), service.isCurrent];
+    const result = service.set.apply(update, epoch);
+    const collected = (update.chunk > 0 ? service.count : 0) + update.upserts.length;
+    this.#recount(service, result.outcome === "collected" ? collected : service.set.size);
+    service.isCurrent = false;
+    if (this.#count > MAX_INSTANCES) {
+      service.set = new EndpointSet();
+      service.set.restore(former, undefined);
+      service.isOverQuota = true;
+      this.#recount(service, former.length);
+      // The watch then subscribes again once a minute.
+      return { ...result, outcome: "out-of-step" };
+    }
+    if (result.outcome !== "applied") return result;
+    service.isOverQuota = false;
+    service.isCurrent = update.settled;
+    if (update.kind === "absent" && !update.exists && update.settled) {
+      this.#services.delete(service.key);
+      this.#listener.deleted(service.key);
+    } else if (result.changed) this.#listener.endpointsChanged(service, update.removals);
+    if (update.settled && !wasCurrent) this.#listener.becameCurrent();
+    return result;
+  }
+
+  #recount(service: ForeignService, count: number): void {
+    this.#count += count - service.count;
+    service.count = count;
+  }
+}
+
+/** An unreadable record allows no caller, so that no request fails over to a region that may reject it. */
+function callersOf({ resources }: Pick<SavedService, "resources">): readonly string[] {
+  try {
+    return exportRecord.parse(readRegionRecord(resources, "Export")).regions[0].callers;
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,83 @@
+import type { Discovery } from "../../../discovery/discovery.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { importKey, serviceOfPattern, splitImportKey } from "../../../shared/core/regions.ts";
+import { isExported, isImporting } from "./core/derived-records.ts";
+import { isExportable } from "./core/exported-endpoints.ts";
+import type { RegionSpec } from "./core/region-spec.ts";
+import type { Imports } from "./imports.ts";
+
+const MAX_PROBLEMS = 20;
+
+/** One replica's view of the services that it shares with a region. */
+export interface RegionStatus {
+  readonly name: string;
+  readonly spec: RegionSpec;
+  /** Absent if this replica does not dial the region, because it has no addresses or has not joined. */
+  readonly stream?: {
+    readonly isConnected: boolean;
+    readonly problem: string;
+    /** `undefined` if this replica has not heard from the region since it started. */
+    readonly silentMs: number | undefined;
+  };
+  readonly exported: readonly {
+    readonly service: ServiceKey;
+    readonly instanceCount: number;
+    /** Further instances that lack mutual TLS or a network address, or whose agent is too old. */
+    readonly unexportableCount: number;
+  }[];
+  readonly imported: readonly { readonly service: ServiceKey; readonly instanceCount: number }[];
+  /** Each problem ends with its remedy. */
+  readonly problems: readonly string[];
+}
+
+interface Sources {
+  readonly discovery: Discovery;
+  readonly imports: Imports;
+  readonly nowMs: number;
+}
+
+export function regionStatusOf(
+  name: string,
+  spec: RegionSpec,
+  { discovery, imports, nowMs }: Sources,
+): RegionStatus {
+  const running = imports.from(name);
+  const exported = discovery.views().filter(({ key, exists }) => exists && isExported(spec, key));
+  const imported = imports.published
+    .views()
+    .filter(({ key, exists }) => exists && splitImportKey(key)?.region === name);
+  const hidden = imported
+    .filter(({ key }) => !imports.covers(key))
+    .map(({ key }) => `a local service named ${key} hides the import; rename that service`);
+  const problems = [...failoverProblems(name, spec, imports), ...hidden];
+  return {
+    name,
+    spec,
+    ...(running && {
+      stream: {
+        isConnected: running.connectedAddress !== undefined,
+        problem: running.connectionProblem,
+        silentMs: running.lastHeardAtMs === undefined ? undefined : nowMs - running.lastHeardAtMs,
+      },
+    }),
+    exported: exported.map((view) => {
+      const instanceCount = view.endpoints().filter(isExportable).length;
+      return { service: view.key, instanceCount, unexportableCount: view.size - instanceCount };
+    }),
+    imported: imported.map(({ key, size }) => ({ service: key, instanceCount: size })),
+    problems: [...problems, ...(running?.problems ?? [])].slice(0, MAX_PROBLEMS),
+  };
+}
+
+function failoverProblems(name: string, spec: RegionSpec, imports: Imports): string[] {
+  const { failover = [] } = spec;
+  if (failover.length > 0 && !isImporting(spec))
+    return ["no service can fail over, because the Region has no addresses; add them"];
+  return failover.flatMap((pattern) => {
+    const service = serviceOfPattern(pattern);
+    const key = service && importKey(service, name);
+    if (key === undefined || !imports.isCurrent(key) || imports.published.find(key)?.size)
+      return [];
+    return `${service} cannot fail over, because the region exports no instance of it; start and export one there`;
+  });
+}
