@@ -156,7 +156,8 @@ export function assembleReplica(
     cluster?.list().find(({ origin }) => origin.replicaId === id)?.silentMs ?? 0;
   const watches = new WatchSessions({ ...streams, ...others, limits, hasKnownAll, silentMsOf });
   const { resources, delivery, storeHealth } = resourcesOf(options, discovery, cluster);
-  const shared = { registry, discovery, traffic, turnover, delivery, sharedClock };
+  const statusReports = statusReportsOf(options, cluster, drops);
+  const shared = { registry, discovery, traffic, turnover, delivery, sharedClock, statusReports };
   const features = assembleFeatures({
     ...options,
     ...shared,
@@ -190,7 +191,7 @@ export function assembleReplica(
     resources,
     delivery,
     storeHealth,
-    statusReports: statusReportsOf(options, cluster, drops),
+    statusReports,
     drops,
     rights: followRights(options, delivery, registry),
     replica,

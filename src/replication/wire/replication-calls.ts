@@ -14,6 +14,7 @@ import {
 } from "../../gen/weir/replication/v1/replication.ts";
 import type { LeaseOutcome } from "../../registry/core/lease.ts";
 import type { LeaseKey } from "../../registry/core/registry.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
 import {
   type InstanceId,
   isInstanceId,

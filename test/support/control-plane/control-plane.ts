@@ -4,7 +4,7 @@ import type { ControlPlaneOptions } from "../../../src/apps/control-plane/assemb
 import { memoryStore } from "../../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../../src/apps/control-plane/start.ts";
 import type { EndpointsUpdate, WatchUpdate } from "../../../src/discovery/core/update.ts";
-import type { WatchSession, WatchSink } from "../../../src/discovery/watch-service.ts";
+import type { WatchHello, WatchSession, WatchSink } from "../../../src/discovery/watch-service.ts";
 import type { RegisterInput } from "../../../src/registry/core/admission.ts";
 import { noRegistryStore } from "../../../src/registry/store/no-registry-store.ts";
 import { NO_LOCALITY, type ServiceDefaults } from "../../../src/shared/core/instance.ts";
@@ -43,6 +43,9 @@ export const testResolver = {
 };
 
 const encoded = new Map<Uint8Array, WatchUpdate>();
+
+/** Reads a frame that a replica from `aControlPlane` has sent. */
+export const updateIn = (frame: Uint8Array) => encoded.get(frame) as WatchUpdate;
 
 /** Empty alarm pages, for tests that do not involve alarms. */
 export const NO_ALARMS = alarmPages({ alarms: [], problems: [], channels: [], isSending: true });
@@ -92,9 +95,10 @@ export class TestAgent implements WatchSink {
     isDataPlane = true,
     seen: readonly OriginPosition[] = [],
     runId = "",
+    more: Partial<WatchHello> = {},
   ) {
     const hello = { agentId, isDataPlane, locality: NO_LOCALITY, softwareVersion: "1", peer: "p" };
-    this.session = plane.watches.open({ ...hello, seen, runId }, this);
+    this.session = plane.watches.open({ ...hello, seen, runId, ...more }, this);
   }
 
   send(frame: Uint8Array): boolean {

@@ -14,6 +14,7 @@ import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts"
 import { MeshHealth } from "../../../telemetry/core/health/mesh-health.ts";
 import { OTHER_SERVICES_LABEL } from "../../../telemetry/core/unknown-services.ts";
 import { collectMeshFacts, type MeshFactsSource } from "../admin/mesh-facts.ts";
+import type { Regions } from "../regions/regions.ts";
 import { buildRolloutStatus } from "../rollouts/rollout-status.ts";
 import type { Rollouts } from "../rollouts/rollouts.ts";
 import { guardBypassWarnings } from "../routes/core/bypassed-guards.ts";
@@ -25,6 +26,7 @@ const DRAIN_MUTES_MS = 3_600_000;
 
 export interface AlarmFactsSource extends MeshFactsSource {
   readonly watches: WatchSessions;
+  readonly regions: Pick<Regions, "imports">;
   readonly features: {
     readonly open: {
       readonly rollouts: { readonly running: Rollouts };
@@ -76,24 +78,24 @@ export class AlarmFactsCollector {
   }
 
   #unknownServices(nowMs: number): NonNullable<MeshFacts["unknownServices"]> {
-    const { discovery, traffic } = this.#plane;
+    const { regions, traffic } = this.#plane;
     return traffic.store.unknown
       .calls(nowMs)
       .flatMap(({ name: key, recentCount: count, source }) => {
         if (key === OTHER_SERVICES_LABEL) return { name: key, count, source };
         const { namespace, service: name } = splitServiceKey(key);
-        return discovery.find(key)?.exists
+        return regions.imports.findCallable(key)?.exists
           ? []
           : { name: cliServiceName({ namespace, name }), count, source };
       });
   }
 
   #failingRoutes(): NonNullable<MeshFacts["failingRoutes"]> {
-    const { discovery } = this.#plane;
+    const { discovery, regions } = this.#plane;
     if (!discovery.isSettled) return [];
     return this.#routeProblems((rules) => [
-      ...failingBackendWarnings(rules, (key) => discovery.find(key)?.endpoints()),
-      ...unknownBackendWarnings(rules, (key) => discovery.find(key)?.exists === true),
+      ...failingBackendWarnings(rules, (key) => regions.imports.findCallable(key)?.endpoints()),
+      ...unknownBackendWarnings(rules, (key) => regions.imports.findCallable(key)?.exists === true),
     ]);
   }
 

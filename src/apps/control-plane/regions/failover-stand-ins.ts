@@ -17,12 +17,14 @@ import {
 } from "../../../shared/core/regions.ts";
 import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
+import type { StatusReports } from "../status/status-reports.ts";
 import type { Imports } from "./imports.ts";
 
 export interface FailoverStandInsOptions {
   readonly clock: Clock;
   readonly discovery: Discovery;
   readonly imports: Imports;
+  readonly statusReports: Pick<StatusReports, "failovers">;
 }
 
 interface UsableTarget {
@@ -50,7 +52,9 @@ export class FailoverStandIns implements StandIns {
   async confirm(question: DrainQuestion): Promise<ServiceKey | undefined> {
     const keys = this.#targetsOf(question).map(({ view }) => view.key);
     const answers = await Promise.all(keys.map((key) => this.#options.imports.confirm(key)));
-    return keys.find((_, i) => answers[i]);
+    const confirmed = keys.filter((_, i) => answers[i]);
+    // An unreachable target is still returned, so that the drain names the agents that cannot reach it.
+    return confirmed.find((key) => this.#blockedAgents(key).length === 0) ?? confirmed[0];
   }
 
   usedSince(
@@ -66,9 +70,21 @@ export class FailoverStandIns implements StandIns {
       const detail = `it cannot fail over to ${key}, because ${why}`;
       return why === "" ? [] : [{ agentId: agent.agentId, kind: "last-endpoint", detail }];
     });
+    if (pending.length === 0) pending.push(...this.#blockedAgents(key));
     if (pending.length === 0) return this.#handoverOf(view, target).version ?? [];
     this.#handovers.delete(view);
     return pending;
+  }
+
+  #blockedAgents(key: ServiceKey): PendingAgent[] {
+    return this.#options.statusReports
+      .failovers()
+      .filter((one) => one.target === key && one.isCaller && (one.isUnreachable || one.isForbidden))
+      .map(({ agentId, reason }) => ({
+        agentId,
+        kind: "last-endpoint",
+        detail: `it cannot fail over to ${key}: ${reason}`,
+      }));
   }
 
   #targetsOf({ service, instanceId }: DrainQuestion): UsableTarget[] {

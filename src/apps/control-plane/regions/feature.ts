@@ -2,6 +2,7 @@ import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import { serviceOfResource } from "../../../shared/core/resource.ts";
 import { POLICY } from "../policies/policy-kind.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
+import type { StatusReports } from "../status/status-reports.ts";
 import { FailoverStandIns } from "./failover-stand-ins.ts";
 import { REGION } from "./region-kind.ts";
 import { Regions, type RegionsOptions } from "./regions.ts";
@@ -9,6 +10,7 @@ import { Regions, type RegionsOptions } from "./regions.ts";
 export interface RegionsDependencies extends RegionsOptions {
   readonly delivery: ResourceDelivery;
   readonly watches: WatchSessions;
+  readonly statusReports: StatusReports;
 }
 
 /** Shares services with other clusters. */
@@ -19,10 +21,10 @@ export const regions = {
     const { imports } = running;
     parts.watches.serveImports(imports);
     parts.delivery.follow(REGION, (key, spec) => running.configure(key, spec));
-    parts.delivery.follow(POLICY, (key, { balancing } = {}) =>
+    parts.delivery.follow(POLICY, (key, spec) =>
       imports.published.setPolicyOverrides(
         key,
-        balancing === undefined ? undefined : { balancing },
+        spec?.balancing === undefined ? undefined : { balancing: spec.balancing },
       ),
     );
     return { regions: running, standIns: new FailoverStandIns({ ...parts, imports }) };

@@ -1,3 +1,4 @@
+import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { AttachedResources, Discovery } from "../../../discovery/discovery.ts";
 import type { ImportedServices } from "../../../discovery/imported-services.ts";
 import { ServiceCopies } from "../../../discovery/service-copies.ts";
@@ -46,6 +47,11 @@ export class Imports implements ImportedServices {
   /** A local service keeps its name, because it may be older than the region. */
   covers(key: ServiceKey): boolean {
     return this.isImportName(key) && this.#options.discovery.find(key)?.exists !== true;
+  }
+
+  /** Returns the import or the local service that an agent calls under this name. */
+  findCallable(key: ServiceKey): ServiceView | undefined {
+    return (this.covers(key) ? this.published : this.#options.discovery).find(key);
   }
 
   isImportName(key: ServiceKey): boolean {

@@ -12,7 +12,7 @@ export const routes = {
     const page = (request: AdminRequest) => {
       const service = serviceFromQuery(request);
       parts.guard.allow(request.caller, "list", service);
-      return { status: 200, body: rulesPage(parts.discovery.find(service)) };
+      return { status: 200, body: rulesPage(parts.regions.imports.findCallable(service)) };
     };
     return { api, grpc: () => [routeService(api)], pages: { "/rules": page } };
   },

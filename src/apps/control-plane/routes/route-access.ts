@@ -25,6 +25,7 @@ import { SPEC_VALUE_PARSERS } from "../../../routing/schema/route-schema.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
+import type { Regions } from "../regions/regions.ts";
 import { checkSpec } from "../resources/specs.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
@@ -61,6 +62,7 @@ const MAX_WARNINGS = 50;
 interface Parts {
   readonly replicaId: string;
   readonly discovery: Discovery;
+  readonly regions: Pick<Regions, "imports">;
   readonly xds: XdsSessions;
   readonly watches: Pick<WatchSessions, "peers">;
 }
@@ -68,13 +70,13 @@ interface Parts {
 /** Reveals only services that the caller may list. */
 export function routeAccess(
   guard: Guard,
-  { discovery, xds, watches, replicaId }: Parts,
+  { discovery, regions, xds, watches, replicaId }: Parts,
 ): RouteService {
   return {
     explain(caller, service, request) {
       guard.allow(caller, "list", service);
       const viewOf = (key: ServiceKey) =>
-        guard.may(caller, "list", key) ? discovery.find(key) : undefined;
+        guard.may(caller, "list", key) ? regions.imports.findCallable(key) : undefined;
       if (viewOf(service)?.exists !== true)
         throw new MeshError(
           "SERVICE_NOT_FOUND",
@@ -90,9 +92,9 @@ export function routeAccess(
       if (typeof rules !== "object")
         throw invalidArgument([{ field: "spec", description: `${rules}` }]);
       const viewOf = (key: ServiceKey) =>
-        guard.may(caller, "list", key) ? discovery.find(key) : undefined;
+        guard.may(caller, "list", key) ? regions.imports.findCallable(key) : undefined;
       const endpointsOf: EndpointsLookup = (key) => {
-        const view = discovery.find(key);
+        const view = regions.imports.findCallable(key);
         const isJudged = discovery.isSettled && guard.may(caller, "list", key);
         // Skip a backend service with its own routing rules, because it may work without instances.
         const hasRules = key !== service && routingResources(view?.resources).length > 0;

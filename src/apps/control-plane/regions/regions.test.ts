@@ -1,0 +1,290 @@
+import { describe, expect, it } from "vitest";
+import {
+  aControlPlane,
+  aRegisterInput,
+  TestAgent,
+  updateIn,
+} from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
+import type { SavedAgentSnapshot } from "../../../client/last-known-good.ts";
+import type { WatchSource } from "../../../client/watch-source.ts";
+import type { RegistrationId, ServiceKey } from "../../../shared/core/names.ts";
+import { readRegionRecord } from "../../../shared/core/regions.ts";
+import { resourceKey } from "../../../shared/core/resource.ts";
+import type { RegionSpec } from "./core/region-spec.ts";
+
+const ORDERS = "default/orders" as ServiceKey;
+const IMPORT = "default/orders--us" as ServiceKey;
+const SHARED = { export: ["orders"], failover: ["orders"], addresses: ["10.0.0.1:7400"] };
+const MARKS = { "weir-tls": "mesh", "weir-regions": "1" };
+
+/** One replica, whose link to the other region is in memory and silently drops messages during a partition. */
+class TestRegion {
+  plane;
+  other!: TestRegion;
+  isCut = false;
+  saved: SavedAgentSnapshot | undefined;
+  readonly name: string;
+  readonly #clock: FakeClock;
+
+  constructor(name: string, clock: FakeClock) {
+    this.name = name;
+    this.#clock = clock;
+    this.plane = aControlPlane(clock, { replicaId: name });
+  }
+
+  start() {
+    return this.plane.regions.start({
+      link: {
+        clusterIdOf: () => "id",
+        onChange: () => () => undefined,
+        watchSource: () => this.#source(),
+        canServe: async (_region, _address, key) =>
+          !this.isCut && this.other.plane.regions.canServe(this.name, key),
+      },
+      store: {
+        open: () => ({
+          load: () => this.saved,
+          save: async (known) => {
+            this.saved = { ...known, savedAtWallMs: 0 };
+          },
+        }),
+        remove: () => {
+          this.saved = undefined;
+        },
+      },
+    });
+  }
+
+  write(kind: string, name: string, value: object | undefined) {
+    const key = resourceKey(kind, `default/${name}` as ServiceKey);
+    const change = { expected: "", changedBy: "", changeId: crypto.randomUUID() };
+    return this.plane.resources.store.write({ ...change, key, spec: JSON.stringify(value) });
+  }
+
+  share(spec: RegionSpec | undefined) {
+    return this.write("Region", this.other.name, spec);
+  }
+
+  add(id: string, { service = "orders", labels = {}, host = "10.0.0.7" } = {}) {
+    const metadata = new Map(Object.entries({ ...MARKS, ...labels }));
+    const address = { kind: "ip", value: host } as const;
+    const registrationId = `r-${id}` as RegistrationId;
+    this.plane.replica.register(
+      aRegisterInput({ id, service, metadata, address, registrationId, leaseMs: 300_000 }),
+    );
+  }
+
+  agent(capabilities = ["regions"]) {
+    const identity = "spiffe://weir/ns/default/svc/web";
+    return new TestAgent(this.plane, `agent${capabilities}`, true, [], "", {
+      capabilities,
+      identity,
+    });
+  }
+
+  imported(key = IMPORT) {
+    return this.plane.regions.imports.published.find(key)?.endpoints() ?? [];
+  }
+
+  #source(): WatchSource {
+    return {
+      open: (_, hello, listener) => {
+        const watches = this.other.plane.regions.watchesOf(this.name);
+        let isBroken = false;
+        const deliver = (task: () => void) => {
+          isBroken ||= this.isCut;
+          this.#clock.after(1, () => isBroken || task());
+          return true;
+        };
+        const session = watches.open({ name: this.name, peer: "" }, hello, {
+          send: (frame) => deliver(() => listener.update(updateIn(frame))),
+          heartbeat: () => deliver(() => listener.heartbeat()),
+          drain() {},
+          end: () => session.closed(false),
+        });
+        deliver(() => listener.welcome({ ...watches, replicas: [] }));
+        const ignore = () => undefined;
+        return {
+          subscribe: (all, named) =>
+            deliver(() => (all ? session.subscribeAll() : session.subscribe(named))),
+          ...{ unsubscribe: ignore, acknowledge: ignore, reportInFlight: ignore },
+          ...{ reportTraffic: ignore, heartbeat: ignore, goodbye: ignore },
+          close() {
+            isBroken = true;
+            session.closed(false);
+          },
+        };
+      },
+    };
+  }
+}
+
+async function twoRegions(ofUs: RegionSpec = {}, ofEu: RegionSpec = {}) {
+  const clock = new FakeClock();
+  const [us, eu] = [new TestRegion("us", clock), new TestRegion("eu", clock)];
+  [us.other, eu.other] = [eu, us];
+  await us.share({ ...SHARED, ...ofUs });
+  await eu.share({ ...SHARED, ...ofEu });
+  us.add("u1");
+  const [, stopEu] = [us.start(), eu.start()];
+  const pass = async (ms = 100, each = () => {}) => {
+    for (let done = 0; done < ms; done += 100) {
+      clock.advance(100);
+      each();
+      await new Promise(setImmediate);
+    }
+  };
+  await pass();
+  return { clock, us, eu, pass, stopEu };
+}
+
+const ids = (endpoints: readonly { id: string }[] = []) => endpoints.map(({ id }) => id);
+
+describe("exports and imports", () => {
+  it("shows an import only to agents that can fail over", async () => {
+    const { us, eu, pass } = await twoRegions();
+    const [capable, older, ofAll] = [eu.agent(), eu.agent([]), eu.agent(["status"])];
+    for (const agent of [capable, older]) agent.watch("orders--us");
+    ofAll.session.subscribeAll();
+    us.add("u2");
+    await pass();
+    expect(ids(capable.updates.flatMap(({ upserts }) => upserts))).toEqual(["u1", "u2"]);
+    expect(capable.updates.at(-1)?.settled).toBe(true);
+    expect(older.updates).toMatchObject([{ kind: "absent", exists: false }]);
+    expect(ofAll.updates.map(({ service }) => service)).toEqual(["orders"]);
+  });
+
+  it("shares neither unexported services, nor unsuitable instances, nor imports", async () => {
+    const { us, eu, pass } = await twoRegions({}, { export: ["*"] });
+    us.add("s1", { service: "secret" });
+    us.add("old", { labels: { "weir-regions": "" } });
+    us.add("local", { host: "127.0.0.1" });
+    await pass();
+    expect(eu.agent().watch("secret--us").updates).toMatchObject([
+      { exists: false, settled: true },
+    ]);
+    expect(ids(eu.imported())).toEqual(["u1"]);
+    expect(eu.plane.regions.status()[0]?.problems.join()).toContain("routable address");
+    expect(us.plane.regions.status()).toMatchObject([
+      {
+        exported: [{ service: ORDERS, instanceCount: 2, unexportableCount: 1 }],
+        imported: [{ service: "default/orders--eu", instanceCount: 0 }],
+      },
+    ]);
+  });
+
+  it("withdraws an export, and offers it again", async () => {
+    const { us, eu, pass } = await twoRegions();
+    const agent = eu.agent().watch("orders--us");
+    await us.share({ ...SHARED, export: [] });
+    await pass();
+    expect(agent.updates.at(-1)).toMatchObject({ exists: false, settled: true });
+    await us.share(SHARED);
+    await pass();
+    expect(ids(agent.updates.at(-1)?.upserts)).toEqual(["u1"]);
+  });
+
+  it("follows the deletion and the return of a Region in open subscriptions", async () => {
+    const { eu, pass } = await twoRegions();
+    const agent = eu.agent().watch("orders--us");
+    await eu.share(undefined);
+    await pass();
+    expect(agent.updates.at(-1)).toMatchObject({ exists: false, settled: true });
+    expect([eu.saved, eu.plane.discovery.find(ORDERS)]).toEqual([undefined, undefined]);
+    await eu.share(SHARED);
+    await pass();
+    expect(ids(agent.updates.at(-1)?.upserts)).toEqual(["u1"]);
+  });
+
+  it("leaves its name to a local service, and reports the conflict", async () => {
+    const { eu, pass } = await twoRegions();
+    const agent = eu.agent().watch("orders--us");
+    eu.add("e1", { service: "orders--us" });
+    await pass();
+    expect(agent.updates.at(-1)).toMatchObject({ kind: "snapshot", upserts: [{ id: "e1" }] });
+    expect(eu.plane.regions.status()[0]?.problems.join()).toContain("hides the import");
+  });
+
+  it("expresses the exporter's split in the weights", async () => {
+    const { us, eu, pass } = await twoRegions();
+    us.add("v1", { labels: { version: "1" } });
+    us.add("v2", { labels: { version: "2" } });
+    const backends = [
+      { subset: { version: "1" }, weight: 80 },
+      { subset: { version: "2" }, weight: 20 },
+    ];
+    await us.write("Route", "orders", { backends });
+    await pass();
+    expect(eu.imported().map(({ weight }) => weight)).toEqual([0, 10_000, 2_500]);
+  });
+
+  it("gives a service without local instances its wildcard target", async () => {
+    const { eu } = await twoRegions({}, { failover: ["*"] });
+    expect(readRegionRecord(eu.plane.discovery.find(ORDERS)?.resources, "Failover")).toEqual({
+      targets: [{ service: IMPORT, skipsTcp: true }],
+    });
+  });
+
+  it("keeps imports unsettled through a partition and a restart, and catches up in 10 s", async () => {
+    const { clock, us, eu, pass, stopEu } = await twoRegions();
+    eu.isCut = true;
+    await stopEu();
+    eu.plane = aControlPlane(clock, { resourceStore: eu.plane.resources.store });
+    eu.start();
+    us.add("u2");
+    await pass(100_000);
+    const agent = eu.agent().watch("orders--us");
+    expect(agent.updates).toMatchObject([{ upserts: [{ id: "u1" }], settled: false }]);
+    eu.isCut = false;
+    await pass(10_000);
+    expect(agent.updates.at(-1)).toMatchObject({ digest: { count: 2 }, settled: true });
+  });
+});
+
+describe("the drain of a last instance", () => {
+  /** Starts a drain whose only caller is idle and acknowledges every update. */
+  function drain(region: TestRegion, id: string, agent = region.agent()) {
+    agent.watch().watch(`orders--${region.other.name}`);
+    const answer = () => {
+      agent.inFlight(id, `r-${id}`, 0);
+      const ack = { rejected: [], digestMismatch: false, held: false };
+      agent.session.acknowledge(
+        agent.frames.map((frame) => ({ ...ack, nonce: { chunk: 0, ...updateIn(frame) } })),
+      );
+    };
+    const { signal } = new AbortController();
+    return { answer, result: region.plane.replica.drain(aLeaseKey(id), 2_000, signal) };
+  }
+
+  it.each([
+    ["is safe if the other region stands in", {}, ""],
+    ["waits during a partition", { isCut: true }, "no other instance"],
+    ["waits for an older agent", { capabilities: [] }, "of this release"],
+    ["waits for a caller that is not allowed", { callers: ["cart"] }, "include default/web"],
+  ] as [string, { isCut?: true; capabilities?: []; callers?: string[] }, string][])(
+    "%s",
+    async (_, { isCut = false, capabilities, callers }, why) => {
+      const { eu, pass } = await twoRegions({ callers });
+      eu.add("e1");
+      eu.isCut = isCut;
+      const { answer, result } = drain(eu, "e1", eu.agent(capabilities));
+      await pass(2_500, answer);
+      const { outcome, pending } = await result;
+      expect(outcome).toBe(why === "" ? "safe" : "deadline");
+      expect(pending.map(({ detail }) => detail).join()).toContain(why);
+    },
+  );
+
+  it("is not safe in both regions at once", async () => {
+    const { us, eu, pass } = await twoRegions();
+    eu.add("e1");
+    await pass();
+    const drains = [drain(us, "u1"), drain(eu, "e1")];
+    await pass(2_500, () => {
+      for (const { answer } of drains) answer();
+    });
+    for (const { result } of drains) expect((await result).outcome).toBe("deadline");
+  });
+});
