@@ -21,6 +21,8 @@ export interface AgentHello {
   readonly runId?: string;
   /** Whether the agent sends requests to endpoints. If so, drains wait for it. */
   readonly isDataPlane: boolean;
+  /** Whether the agent can call other regions. Only such an agent receives imports. Default: `false`. */
+  readonly failsOver?: boolean;
   readonly locality: Locality;
   readonly softwareVersion: string;
   /** The bound `host:port` of the agent's metrics; absent if it serves none. */

@@ -16,7 +16,7 @@ import { createEndpointSaver } from "../client/state-saver.ts";
 import type { AgentHello } from "../client/watch-source.ts";
 import type { MeshIdentity } from "../identity/mesh-identity.ts";
 import { routeTable } from "../routing/core/match.ts";
-import type { Address, Health } from "../shared/core/instance.ts";
+import { type Address, type Health, NO_LOCALITY } from "../shared/core/instance.ts";
 import { type ServiceKey, serviceKey } from "../shared/core/names.ts";
 import {
   HEALTHY_PROBE_STATE,
@@ -24,7 +24,7 @@ import {
   STARTING_PROBE_STATE,
 } from "../shared/core/probe-state.ts";
 import { parseSpiffeId } from "../shared/core/spiffe-id.ts";
-import type { LocalStatus, SetupWarning } from "../shared/core/status-report.ts";
+import type { FailoverReport, LocalStatus, SetupWarning } from "../shared/core/status-report.ts";
 import { VersionVector } from "../shared/core/version-vector.ts";
 import type { LocalNetwork } from "../shared/network/local-network-types.ts";
 import type { Prober, ViaAgentProber } from "../shared/probe/prober.ts";
@@ -32,6 +32,7 @@ import { repeatEvery } from "../shared/timing/repeat.ts";
 import type { RetriedSave } from "../shared/timing/retried-save.ts";
 import { foreignNamespaceWarning } from "./core/foreign-namespace.ts";
 import type { DataPlaneOptions } from "./data-plane-options.ts";
+import { FailoverMonitor } from "./failover/failover-monitor.ts";
 import type { FilterDependencies } from "./filters/filter-dependencies.ts";
 import { SharedLimitSync } from "./limits/shared-limits.ts";
 import { MeshSecurity } from "./mesh-security.ts";
@@ -100,7 +101,7 @@ export class DataPlane {
   readonly #saver: RetriedSave;
   readonly #monitor: HealthMonitor;
   readonly #locator: InstanceAddressFinder | undefined;
-  readonly #ejections: UnreachableEjector;
+  readonly ejections: UnreachableEjector;
   readonly #client: ControlPlaneClient;
   readonly #sockets: AllowedSockets;
   readonly #sessionDrains: SessionDrains | undefined;
@@ -111,6 +112,8 @@ export class DataPlane {
   readonly #traffic = new TrafficReporter();
   #needsLegacyStatus = false;
   #hasReportedEarly = false;
+  readonly #failoverMonitor: FailoverMonitor;
+  #failovers: readonly FailoverReport[] = [];
   #saveError = "";
   #namespaceWarning: SetupWarning | undefined;
   #cancelTraffic: () => void = () => undefined;
@@ -120,9 +123,7 @@ export class DataPlane {
 
   /** Returns this process's own service as a caller, `NAMESPACE/SERVICE`; `""` if it is unknown. */
   readonly caller = (): string => {
-    const id = this.#caller === undefined ? this.#deps.identity?.svids()[0].id : undefined;
-    const own = id === undefined ? undefined : parseSpiffeId(id);
-    this.#caller ??= own?.role === "service" ? own.name : this.#source();
+    this.#caller ??= this.#certifiedService() ?? this.#source();
     return this.#caller;
   };
 
@@ -156,7 +157,16 @@ export class DataPlane {
     this.#saver = createEndpointSaver({ store: lastKnownGood, clock, log, content });
     this.#subscribe();
     this.#restore();
-    this.#ejections = new UnreachableEjector(deps);
+    this.ejections = new UnreachableEjector({
+      ...deps,
+      onReachability: ({ key }) => this.table.reachabilityChanged(key),
+    });
+    this.#failoverMonitor = new FailoverMonitor({
+      table: this.table,
+      ejections: this.ejections,
+      longConnections: this.#longConnections,
+      random,
+    });
     this.path = new OutboundRequestHandler({
       clock,
       random,
@@ -171,7 +181,7 @@ export class DataPlane {
       caller: this.caller,
       log,
       accessLog,
-      ejections: this.#ejections,
+      ejections: this.ejections,
       trustedProxies: new TrustedProxies(trustForwardedFor),
       outside: passesOutside ? new OutsideHosts() : undefined,
       undeclared: passesOutside ? undeclaredNames(this.table, options, deps) : undefined,
@@ -264,6 +274,8 @@ export class DataPlane {
       });
       this.#watch?.reportDemand(() => limits.takeDemand());
       this.#reviewNamespace();
+      const failovers = this.#failoverMonitor.review(clock.nowMs());
+      this.#failovers = this.#watch?.shareFailovers?.(failovers) ?? failovers;
       this.#announced?.watch.reportStatus(() => this.#status());
       this.#hasReportedEarly = false;
       this.table.forgetUnused();
@@ -374,7 +386,7 @@ export class DataPlane {
     this.table.expireRestarts(Number.POSITIVE_INFINITY);
     this.security?.stop();
     await this.#watch?.stop();
-    this.#ejections.stop();
+    this.ejections.stop();
     this.#sessionDrains?.stop();
     this.#longConnections.stop();
     await this.#saver.stop();
@@ -408,6 +420,17 @@ export class DataPlane {
     this.#namespaceWarning = warning;
   }
 
+  #certifiedService(): ServiceKey | undefined {
+    const own = parseSpiffeId(this.#deps.identity?.svids()[0].id ?? "");
+    return own?.role === "service" ? (own.name as ServiceKey) : undefined;
+  }
+
+  /** Returns the name of a service's settings. An import without its own settings uses those of the local service. */
+  #settingsKeyOf(key: ServiceKey): ServiceKey {
+    const local = this.table.entry(key)?.upstream.imported?.service;
+    return local === undefined || this.#options.config.services.has(key) ? key : local;
+  }
+
   #ownServices(): string[] {
     return this.instances().map(({ key }) => key.slice(0, key.lastIndexOf("/")));
   }
@@ -430,7 +453,7 @@ export class DataPlane {
       saveError: this.#saveError,
       setupWarnings: [this.#namespaceWarning ?? [], status?.setupWarnings() ?? []].flat(),
       dockerProblems: status?.dockerProblems() ?? [],
-      failovers: [],
+      failovers: this.#failovers,
     };
   }
 
@@ -460,6 +483,7 @@ export class DataPlane {
       agentId: id(),
       runId,
       isDataPlane: true,
+      failsOver: this.table.failovers !== undefined,
       locality: config.locality,
       ...metrics?.(),
       gatewayRoute,
@@ -519,15 +543,21 @@ export class DataPlane {
       settingsOf: (key) => {
         const current = this.#options.config;
         if (current.pool.maxEndpoints !== undefined) seed ??= random() * 2 ** 32;
-        return settingsFor(current, key, seed);
+        const settings = settingsFor(current, this.#settingsKeyOf(key), seed);
+        // A zone of another region is not near, even if it has the same name as this agent's zone.
+        return this.table.entry(key)?.upstream.imported
+          ? { ...settings, locality: NO_LOCALITY }
+          : settings;
       },
       sockets: this.#sockets,
       modeOf: () => this.#deps.identity?.trust().mode,
       regionsOf: () => this.#deps.identity?.trust().regions,
       foreignRequests: () => this.security?.foreign,
+      identityOf: this.#deps.identity && (() => this.#certifiedService()),
       sessionDrains: this.#sessionDrains,
       longConnections: this.#longConnections,
-      isPolicyFixed: (key) => this.#options.config.services.get(key)?.policy !== undefined,
+      isPolicyFixed: (key) =>
+        this.#options.config.services.get(this.#settingsKeyOf(key))?.policy !== undefined,
       isConfigured: (key) => this.#configured.has(key),
       onSubscribe: (namespace, service) => this.#watch?.subscribe(namespace, service),
       onForget: (namespace, service) => this.#watch?.unsubscribe(namespace, service),

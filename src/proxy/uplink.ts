@@ -1,4 +1,5 @@
 import type { EndpointWatch, EndpointWatchOptions } from "../client/endpoint-watch.ts";
+import type { FailoverReport } from "../shared/core/status-report.ts";
 import type { SharedLimitSync } from "./limits/shared-limits.ts";
 import type { ServiceTable } from "./upstream/service-table.ts";
 
@@ -14,7 +15,10 @@ export type Uplink = Pick<
   | "becameIdle"
   | "reportTraffic"
   | "reportDemand"
->;
+> & {
+  /** Passes on this process's failover state. @returns the state that this process reports for the agent */
+  shareFailovers?(own: readonly FailoverReport[]): readonly FailoverReport[];
+};
 
 export interface UplinkOptions {
   readonly table: ServiceTable;

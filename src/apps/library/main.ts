@@ -142,13 +142,14 @@ function meshDependencies(
         cut: () => dispatcher.cut(),
       };
     },
-    openGrpc: (name, table, namespace, caller) => {
+    openGrpc: (name, { table, caller, ejections }, namespace) => {
       const services = new ChannelBalancer({
         table,
         clock: systemClock,
         random,
         namespace,
         caller,
+        ejections,
       });
       return registerGrpcMesh(name, services, config.grpc, dialer);
     },

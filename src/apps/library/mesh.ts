@@ -6,7 +6,6 @@ import type { RegistrationView } from "../../client/local-registration.ts";
 import { DataPlane } from "../../proxy/data-plane.ts";
 import type { ExchangeHandler } from "../../proxy/exchange.ts";
 import { splitServiceName } from "../../proxy/settings.ts";
-import type { ServiceTable } from "../../proxy/upstream/service-table.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { pause } from "../../shared/timing/pause.ts";
 import { type InstanceOptions, localInstanceFrom, type MeshConfig } from "./options.ts";
@@ -47,12 +46,7 @@ export interface MeshDependencies<Fetch> extends ServingDependencies, DrainDepen
    * Resolves gRPC clients' `weir:` targets through this mesh.
    * @returns a function that unregisters the mesh
    */
-  readonly openGrpc: (
-    name: string,
-    table: ServiceTable,
-    namespace: string,
-    caller: () => string,
-  ) => () => void;
+  readonly openGrpc: (name: string, plane: DataPlane, namespace: string) => () => void;
 }
 
 /** The events of a mesh. */
@@ -105,7 +99,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     this.#http = deps.openHttp(path, id);
     this.dispatcher = this.#http.dispatcher;
     this.fetch = this.#http.fetch;
-    this.#closeGrpc = deps.openGrpc(config.name, table, config.namespace, caller);
+    this.#closeGrpc = deps.openGrpc(config.name, this.#plane, config.namespace);
   }
 
   /** Resolves when the endpoints of every service in `subscribe` are known. */

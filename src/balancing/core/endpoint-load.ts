@@ -72,6 +72,8 @@ export class EndpointLoad {
   sessionDrain: { readonly isOver: boolean } | undefined;
   /** Whether connecting takes longer than is usual in a data centre. If so, the connect timeout is never shortened. */
   isFar = false;
+  /** How often the endpoint has become reachable again, which makes its earlier connections useless. */
+  returnCount = 0;
   /** Whether the ejection has expired and the endpoint may receive one trial request. */
   isOnTrial = false;
   /**

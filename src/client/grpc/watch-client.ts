@@ -14,6 +14,7 @@ import {
 import type { LimitShares } from "../../routing/core/limits/limit-spec.ts";
 import { AGENT_CAPABILITIES } from "../../shared/core/capabilities.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
+import { REGIONS_CAPABILITY } from "../../shared/core/regions.ts";
 import { type ChannelAccess, PLAIN_ACCESS } from "../../shared/grpc/client/channel-access.ts";
 import type { Destination } from "../../shared/grpc/client/destination.ts";
 import { prepareStream, StreamClient } from "../../shared/grpc/client/stream-client.ts";
@@ -79,7 +80,11 @@ function helloToWire(hello: AgentHello) {
     role,
     locality: localityToWire(locality),
     softwareVersion,
-    capabilities: [...AGENT_CAPABILITIES, ...(taps ? ["tap"] : [])],
+    capabilities: [
+      ...AGENT_CAPABILITIES,
+      ...(taps ? ["tap"] : []),
+      ...(hello.failsOver ? [REGIONS_CAPABILITY] : []),
+    ],
     seen: seen.map(positionToWire),
     runId,
     metricsAddress,

@@ -7,6 +7,7 @@ import { pinnedPoolKey } from "../../routing/core/same-place.ts";
 import type { RequestHandling } from "../../routing/core/service-rules.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { mix32 } from "../../shared/core/hash.ts";
 import { formatAddress } from "../../shared/core/instance.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
@@ -21,6 +22,8 @@ import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/conn
 import { type AttemptEndReason, outcomeOfAttempt, outcomeOfHttpStatus } from "../core/outcome.ts";
 import { publicErrorMessage } from "../core/public-request.ts";
 import type { AttemptListener, DirectResponse, Exchange, ReasonFlag } from "../exchange.ts";
+import { RequestFailover } from "../failover/request-failover.ts";
+import type { ForeignChoice } from "../failover/service-failover.ts";
 import type { InvalidResponseLog } from "../telemetry/invalid-responses.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import {
@@ -87,6 +90,8 @@ export class ProxiedRequest implements AttemptListener {
   readonly #trace: RequestTrace | undefined;
   #service: UpstreamService | undefined;
   #routing: RequestRouting<Exchange> | undefined;
+  /** Set if the service is imported or may fail over. */
+  #failover: RequestFailover | undefined;
   /** The candidate endpoints for the current attempt; `undefined` means all endpoints. */
   #choice: EndpointBalancer | undefined;
   /** The status of the response that was dropped for a retry, or 0. */
@@ -199,7 +204,7 @@ export class ProxiedRequest implements AttemptListener {
     const nowMs = this.#context.clock.nowMs();
     if (this.#verdictOn(service, load, "client-gone", 0, "cancelled", nowMs) !== "silent") return;
     this.#wasSilent = true;
-    this.#routing?.offerFallback(service, nowMs);
+    this.#offerFallback(service, nowMs);
     service.recordSilentAttempt(load, this.#attemptAtMs, nowMs);
   }
 
@@ -248,6 +253,8 @@ export class ProxiedRequest implements AttemptListener {
     if (end === "protocol-error")
       this.#context.invalidResponses.report(service.key, load.endpoint.id, detail, nowMs);
     if (verdict !== "serving") this.#judge({ service, load, traffic }, end, outcome, detail, nowMs);
+    if (this.#failover?.attemptFailed(service, load, end, nowMs) && end === "refused")
+      this.#context.ejections.connectFailed({ service, load, traffic }, detail);
     this.#note(load, service, detail);
     if (this.#retries(end, service, nowMs)) this.#begin(service, nowMs);
     else this.#giveUp(end, status, nowMs, told);
@@ -292,7 +299,7 @@ export class ProxiedRequest implements AttemptListener {
     const isRefused = outcome === "client_error" && this.#refusal !== undefined;
     this.#refusal = undefined;
     this.#countClose(service, load, nowMs);
-    if (outcome === "failure" || verdict === "silent") this.#routing?.offerFallback(service, nowMs);
+    if (outcome === "failure" || verdict === "silent") this.#offerFallback(service, nowMs);
     service.end(
       load,
       outcome,
@@ -304,12 +311,19 @@ export class ProxiedRequest implements AttemptListener {
       verdict,
     );
     if (isRefused) service.stats.refusedByMesh(load);
-    this.#routing?.count(isRefused ? "failure" : outcome, respondedAtMs - beganAtMs);
+    const isForeign = this.#failover?.origin !== undefined;
+    this.#routing?.count(isRefused ? "failure" : outcome, respondedAtMs - beganAtMs, isForeign);
+  }
+
+  #offerFallback(service: UpstreamService, nowMs: number): void {
+    if (this.#failover?.origin === undefined) this.#routing?.offerFallback(service, nowMs);
   }
 
   #answered(service: UpstreamService, load: EndpointLoad): void {
     if (load.ejection === undefined) return;
     const { traffic } = this.#exchange;
+    // A response that arrives in one piece does not call `headReceived`.
+    if (service.failover && traffic !== "tcp") load.answeredAtMs = this.#context.clock.nowMs();
     this.#context.ejections.answered({ service, load, traffic }, this.#attemptAtMs);
   }
 
@@ -335,7 +349,8 @@ export class ProxiedRequest implements AttemptListener {
   }
 
   /** Faults are injected per attempt, so that attempt timeouts and retries apply to them. */
-  #begin(former: UpstreamService, nowMs: number): void {
+  #begin(latest: UpstreamService, nowMs: number): void {
+    const former = this.#failover?.origin ?? latest;
     const service =
       (this.#tried && this.#routing?.rerouteForRetry(former, this.#tried, nowMs)) ?? former;
     const handling = this.#handling;
@@ -413,9 +428,56 @@ export class ProxiedRequest implements AttemptListener {
     else clock.after(delayMs, proceed);
   }
 
+  /** @returns the instances of another region that receive the attempt, or `undefined` to stay local */
+  #failOver(service: UpstreamService, nowMs: number): ForeignChoice | undefined {
+    if (this.#isPinned) return undefined;
+    const { sessions, keys, random } = this.#context;
+    const exchange = this.#exchange;
+    const homeAt = (one: UpstreamService): EndpointLoad | undefined =>
+      one.settings.session === undefined
+        ? undefined
+        : sessions?.endpointOf(exchange, one, one.settings.session);
+    if (this.#failover === undefined) {
+      // Below `minInstances`, each client stays in one region if the policy binds clients to instances.
+      const hasForeignHome =
+        service.settings.session && service.failover?.allowed(exchange.traffic).some(homeAt);
+      const draw = service.isHashing
+        ? mix32(keys.hashOf(exchange, service.settings.hashOn)) / 2 ** 32
+        : random();
+      this.#failover = new RequestFailover(
+        {
+          traffic: exchange.traffic,
+          draw: hasForeignHome ? 0 : draw,
+          targetOf: (one, load) => this.#targetOf(one, load),
+        },
+        nowMs,
+        this.#deadlineAtMs,
+      );
+    }
+    if (this.#home !== undefined && this.#tried === undefined) return undefined;
+    const foreign = this.#failover.choose(service, this.#routing?.decision, nowMs);
+    if (foreign === undefined) return undefined;
+    this.#service = foreign.service;
+    const home = homeAt(foreign.service);
+    if (home && foreign.service.choiceOf(foreign.subset).usable.includes(home)) this.#home = home;
+    return foreign;
+  }
+
   #send(service: UpstreamService, nowMs: number): void {
+    const isRegional = service.spansRegions || this.#failover !== undefined;
+    const foreign = isRegional ? this.#failOver(service, nowMs) : undefined;
+    if (foreign !== undefined) this.#sendTo(foreign.service, nowMs, foreign);
+    else if (service.failover?.isAwaitingTarget) this.#hold(service, nowMs);
+    else this.#sendTo(service, nowMs, this.#routing?.decision.backend);
+  }
+
+  #sendTo(
+    service: UpstreamService,
+    nowMs: number,
+    among: Pick<ForeignChoice, "subset"> | undefined,
+  ): void {
     const decision = this.#routing?.decision;
-    this.#choice = decision && service.choiceOf(decision.backend.subset);
+    this.#choice = among && service.choiceOf(among.subset);
     let load = this.#choose(service, nowMs);
     let target = load && this.#targetOf(service, load);
     if (load !== undefined && target === undefined) {
@@ -423,7 +485,8 @@ export class ProxiedRequest implements AttemptListener {
       target = this.#targetOf(service, load);
     }
     if (load === undefined || target === undefined) {
-      if (this.#awaitsReplacement(service)) return void this.#hold(service, nowMs);
+      const routed = this.#failover?.origin ?? service;
+      if (this.#awaitsReplacement(routed)) return void this.#hold(routed, nowMs);
       const why =
         whyNoDestination(service, this.#route?.destination, load) ??
         explainUnroutable(service, decision);
@@ -545,8 +608,9 @@ export class ProxiedRequest implements AttemptListener {
   #situationAt(service: UpstreamService): RetrySituation {
     return {
       exchange: this.#exchange,
-      service,
+      service: this.#failover?.origin ?? service,
       routing: this.#routing,
+      failover: this.#failover,
       attempts: this.#attempts,
       tried: this.#tried ?? NOTHING_TRIED,
       isPinned: this.#isPinned,

@@ -1,5 +1,6 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { RoutingDecision } from "../../routing/core/decide.ts";
+import { failoverSubset } from "../../routing/core/failover-subset.ts";
 import { isInSubset } from "../../routing/core/label-subset.ts";
 import { combineMessageChanges, type MessageChanges } from "../../routing/core/message-changes.ts";
 import type { RouteRequest } from "../../routing/core/request-match.ts";
@@ -76,7 +77,14 @@ export class RequestRouting<Request extends RouteRequest> {
   canRetry(service: UpstreamService, tried: readonly EndpointLoad[], nowMs: number): boolean {
     if (service.choiceOf(this.decision.backend.subset).canServe(tried)) return true;
     const next = this.#alternative(tried, nowMs);
-    return next?.service.choiceOf(next.decision.backend.subset).canServe(tried) === true;
+    if (next === undefined) return false;
+    if (next.service.choiceOf(next.decision.backend.subset).canServe(tried)) return true;
+    const { rules, rule, backend } = next.decision;
+    const isOther = backend !== this.decision.backend;
+    return (
+      isOther &&
+      this.#router.canFailOver(backend.service, failoverSubset(rules, rule.split, backend))
+    );
   }
 
   /** Gives the service a fallback backend, so that it may eject all its endpoints. Call before recording a failure. */
@@ -132,7 +140,9 @@ export class RequestRouting<Request extends RouteRequest> {
     return backend !== undefined;
   }
 
-  count(outcome: AttemptOutcome, latencyMs: number): void {
+  /** @param isForeign whether another region served the attempt, which then says nothing about a local version */
+  count(outcome: AttemptOutcome, latencyMs: number, isForeign = false): void {
+    if (isForeign && this.decision.backend.subset !== undefined) return;
     this.#router.count(this.decision, this.#called, outcome, latencyMs);
   }
 

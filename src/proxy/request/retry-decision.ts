@@ -1,6 +1,7 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { AttemptEndReason } from "../core/outcome.ts";
 import type { Exchange } from "../exchange.ts";
+import type { RequestFailover } from "../failover/request-failover.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { IDEMPOTENT_METHODS, MAX_CONNECT_ATTEMPTS, NOT_PROCESSED_RESULTS } from "./failures.ts";
 import type { RequestRouting } from "./request-routing.ts";
@@ -10,6 +11,8 @@ export interface RetrySituation {
   readonly exchange: Exchange;
   readonly service: UpstreamService;
   readonly routing: RequestRouting<Exchange> | undefined;
+  /** Set if the service is imported or may fail over. */
+  readonly failover: RequestFailover | undefined;
   /** The number of attempts so far, including the latest. */
   readonly attempts: number;
   readonly tried: readonly EndpointLoad[];
@@ -45,6 +48,8 @@ export function tryAcquireRetry(
 export function staysInQueue(situation: RetrySituation, load: EndpointLoad): boolean {
   const { exchange, service, routing, attempts, tried, isPinned } = situation;
   if (service.settings.limitsPoolWait) return false;
+  const mayLeave = exchange.canReplay && retryAttemptsOf(situation) > 0;
+  if (situation.failover !== undefined && load.isUnreachable && mayLeave) return false;
   if (!exchange.canReplay || attempts > retryAttemptsOf(situation) || isPinned) return true;
   const { candidates } = service.choiceOf(routing?.decision.backend.subset);
   return candidates.every((other) => other === load || tried.includes(other));
@@ -61,11 +66,16 @@ function isSafeAfter(situation: RetrySituation, end: AttemptEndReason): boolean 
 
 /** Connect failures do not use up attempts while untried endpoints remain, including backups and other backends. */
 function hasAttempts(situation: RetrySituation, end: AttemptEndReason, nowMs: number): boolean {
-  const { service, routing, attempts, tried, isPinned } = situation;
+  const { service, routing, failover, attempts, tried, isPinned } = situation;
   const retryAttempts = retryAttemptsOf(situation);
   if (attempts <= retryAttempts) return true;
-  if (end !== "connect-failed" || retryAttempts === 0) return false;
+  const isUnreached =
+    end === "connect-failed" ||
+    (failover !== undefined &&
+      (end === "refused" || (end === "pool-full" && tried.at(-1)?.isUnreachable)));
+  if (!isUnreached || retryAttempts === 0) return false;
   if (isPinned || attempts >= MAX_CONNECT_ATTEMPTS) return false;
+  if (failover?.canRetry(service, routing?.decision, nowMs)) return true;
   return routing?.canRetry(service, tried, nowMs) ?? service.choiceOf(undefined).canServe(tried);
 }
 

@@ -5,6 +5,7 @@ import {
   type RoutingContext,
   type RoutingDecision,
 } from "../../routing/core/decide.ts";
+import type { LabelSubset } from "../../routing/core/label-subset.ts";
 import type { RouteRequest } from "../../routing/core/request-match.ts";
 import { headerOrCookieValue } from "../../routing/core/request-match.ts";
 import { withoutQuery } from "../../routing/core/request-target.ts";
@@ -66,6 +67,7 @@ export class RequestRouter<Request extends RouteRequest> implements RoutingConte
   #tried = NOTHING_TRIED;
   #avoided: UpstreamService | undefined;
   #nowMs = 0;
+  #isTcp = false;
   /** Caches the last parsed service key, because one request looks up its backend's service several times. */
   #latest = { key: "", namespace: "", service: "" };
 
@@ -97,6 +99,7 @@ export class RequestRouter<Request extends RouteRequest> implements RoutingConte
     this.#called = called;
     this.#tried = tried;
     this.#nowMs = nowMs;
+    this.#isTcp = target === undefined;
     return decideRoute(rules, request, target, this);
   }
 
@@ -125,6 +128,11 @@ export class RequestRouter<Request extends RouteRequest> implements RoutingConte
     if (upstream === undefined || upstream === this.#avoided) return false;
     upstream.reviewEjections(this.#nowMs);
     return upstream.choiceOf(subset).canServe(this.#tried);
+  }
+
+  canFailOver(service: ServiceKey, subset: LabelSubset | undefined): boolean {
+    const failover = this.serviceOf(service, this.#called)?.failover;
+    return failover?.firstUsable(this.#isTcp ? "tcp" : "http", subset) !== undefined;
   }
 
   isHolding({ service, subset, status }: Backend): boolean {

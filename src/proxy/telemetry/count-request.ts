@@ -5,7 +5,7 @@ import type { UpstreamService } from "../upstream/upstream-service.ts";
 export interface EndedRequest {
   /** The service that the caller named. */
   readonly called: UpstreamService;
-  /** The service that the routing rules chose, if any. */
+  /** The service that the routing rules or a failover chose, if any. */
   readonly chosen: UpstreamService | undefined;
   readonly decision: RoutingDecision | undefined;
   readonly operation: string;
@@ -20,8 +20,13 @@ export function countRequest(request: EndedRequest): void {
   chosen.stats.requests.add(request.operation, request.endpointId, result, latencyMs);
   // Also count the request for the called service. A service that only forwards would otherwise show only its rejected
   // requests.
-  if (decision !== undefined && chosen !== called)
-    called.stats.requests.add(firstRuleOf(decision), "", result, latencyMs);
+  if (chosen !== called)
+    called.stats.requests.add(
+      decision ? firstRuleOf(decision) : request.operation,
+      "",
+      result,
+      latencyMs,
+    );
 }
 
 function firstRuleOf({ earlier, rule }: RoutingDecision): string {

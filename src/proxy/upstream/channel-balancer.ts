@@ -6,6 +6,7 @@ import type { ServiceKey } from "../../shared/core/names.ts";
 import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
+import { ChannelFailover } from "../failover/channel-failover.ts";
 import { affinityKeyInRequest, hashOfKey } from "../request/affinity-key.ts";
 import { RequestRouting } from "../request/request-routing.ts";
 import {
@@ -24,6 +25,7 @@ import type {
   EndedCall,
 } from "./channel-balancing.ts";
 import { BalancedEndpoint } from "./channel-endpoint.ts";
+import type { UnreachableEjector } from "./ejections.ts";
 import type { EndpointBalancer } from "./endpoint-choice.ts";
 import { RoutedCall, type RoutedCallContext } from "./routed-call.ts";
 import { RoutedServiceWatcher } from "./routed-entries.ts";
@@ -41,6 +43,8 @@ export interface ChannelBalancerOptions {
   readonly namespace: string;
   /** Returns the service name under which this process makes calls. Default: none. */
   readonly caller?: () => string;
+  /** Probes the unreachable endpoints of services that span regions. Default: none is probed. */
+  readonly ejections?: UnreachableEjector;
 }
 
 export class ChannelBalancer implements ChannelServices {
@@ -74,6 +78,9 @@ class BalancedService implements ChannelService, RoutedCallContext {
   readonly #listeners = new Set<() => void>();
   readonly #entries: RoutedServiceWatcher;
   readonly #cancelTimer: () => void;
+  readonly #ejections: UnreachableEjector | undefined;
+  /** Set once a service of this channel spans regions. */
+  #failover: ChannelFailover | undefined;
   #isOverdue = false;
   #byLoad = new Map<EndpointLoad, BalancedEndpoint>();
 
@@ -81,6 +88,7 @@ class BalancedService implements ChannelService, RoutedCallContext {
     this.key = entry.key;
     this.#entry = entry;
     const { table, clock, random, caller = () => "" } = options;
+    this.#ejections = options.ejections;
     this.clock = clock;
     this.random = random;
     this.#clientKey = clientKey;
@@ -128,6 +136,22 @@ class BalancedService implements ChannelService, RoutedCallContext {
     );
   }
 
+  pickForeign(
+    unready: readonly ChannelEndpoint[],
+    request: CallRequest,
+    route: CallRoute | undefined,
+  ): ChannelEndpoint | "wait" | undefined {
+    return this.#failover?.pick(
+      unready as readonly BalancedEndpoint[],
+      request,
+      route as RoutedCall | undefined,
+    );
+  }
+
+  streamRefused(endpoint: ChannelEndpoint, request: CallRequest): void {
+    this.#failover?.streamRefused(endpoint as BalancedEndpoint, request);
+  }
+
   pickWithPort(
     choice: EndpointBalancer,
     key: number,
@@ -158,12 +182,15 @@ class BalancedService implements ChannelService, RoutedCallContext {
     return hashOfKey(affinityKeyInRequest(request, hashOn), this.random);
   }
 
-  callEnded({ path, ...ended }: EndedCall, route: CallRoute | undefined): void {
+  callEnded({ request, ...ended }: EndedCall, route: CallRoute | undefined): void {
     const called = this.#entry.upstream;
     const decision = route?.decision;
-    const chosen = decision && this.#router.serviceOf(decision.backend.service, called);
+    const chosen =
+      this.#failover?.targetOf(request) ??
+      (decision && this.#router.serviceOf(decision.backend.service, called));
     const operation =
-      (decision && operationOfRule(decision)) ?? operationOf("grpc", "", decision?.path ?? path);
+      (decision && operationOfRule(decision)) ??
+      operationOf("grpc", "", decision?.path ?? request.path);
     countRequest({ ...ended, called, chosen, decision, operation });
   }
 
@@ -183,6 +210,7 @@ class BalancedService implements ChannelService, RoutedCallContext {
     this.#entries.stop();
     this.#cancelTimer();
     this.#listeners.clear();
+    for (const endpoint of this.#byLoad.values()) endpoint.stopTimeout();
   }
 
   #loadsOf(endpoints: readonly ChannelEndpoint[]): EndpointLoad[] {
@@ -208,18 +236,24 @@ class BalancedService implements ChannelService, RoutedCallContext {
     const former = this.#byLoad;
     this.#byLoad = new Map();
     for (const { upstream } of this.#entries.entries()) {
-      for (const load of upstream.loads) {
-        const target = upstream.targetOf(load.endpoint, "grpc");
-        if (target === undefined) continue;
-        const known = former.get(load);
-        const stays = known !== undefined && isSameConnectionTarget(known, target);
-        const endpoint = stays ? known : new BalancedEndpoint(load, target, upstream, this.clock);
-        this.#byLoad.set(load, endpoint);
-      }
+      if (upstream.spansRegions) this.#failover ??= new ChannelFailover(this.#entry.upstream, this);
+      if (upstream.imported?.isAllowed === false && upstream !== this.#entry.upstream) continue;
+      for (const load of upstream.loads) this.#list(upstream, load, former.get(load));
     }
     for (const [load, endpoint] of former) {
-      if (this.#byLoad.get(load) !== endpoint) endpoint.hasLeft = true;
+      if (this.#byLoad.get(load) !== endpoint) endpoint.leave();
     }
+  }
+
+  #list(upstream: UpstreamService, load: EndpointLoad, known: BalancedEndpoint | undefined): void {
+    const target = upstream.targetOf(load.endpoint, "grpc");
+    if (target === undefined) return;
+    const stays = known?.isOutdated === false && isSameConnectionTarget(known, target);
+    const endpoint = stays
+      ? known
+      : new BalancedEndpoint(load, target, upstream, this.clock, this.#ejections);
+    endpoint.isDown = endpoint.spansRegions && known?.isDown === true;
+    this.#byLoad.set(load, endpoint);
   }
 
   #tell(): void {

@@ -25,6 +25,13 @@ export interface ChannelEndpoint {
   readonly isWanted: boolean;
   /** Whether the endpoint is draining or removed. A call that picked it but has not started should pick again. */
   readonly isLeaving: boolean;
+  /** Whether the service is imported or may fail over. The client must then report its connection's state. */
+  readonly spansRegions: boolean;
+  /** Whether the reported connection has failed or is overdue, so that no call should wait for it. */
+  readonly isDown: boolean;
+
+  /** Reports the current state of the client's connection. Repeated reports are allowed. */
+  connectionIs(state: "ready" | "connecting" | "failed"): void;
 
   /** Counts a call in flight. @returns the current time, to be passed to exactly one `end`. */
   begin(): number;
@@ -93,7 +100,7 @@ export interface CallRoute {
 export type ChannelServiceState = "waiting" | "overdue" | "known";
 
 export interface EndedCall {
-  readonly path: string;
+  readonly request: CallRequest;
   /** The endpoint of the last attempt; `""` if there was no attempt. */
   readonly endpointId: string;
   readonly result: RequestResult;
@@ -120,6 +127,19 @@ export interface ChannelService {
    * @returns `undefined` when no endpoint can take the call; see `whyEmpty`.
    */
   pick(unreachable: readonly ChannelEndpoint[], request?: CallRequest): ChannelEndpoint | undefined;
+
+  /**
+   * Picks an endpoint in another region if the call has to fail over. Call it before `pick`.
+   * @returns `undefined` if the call stays local, and `wait` until the listeners are next called
+   */
+  pickForeign(
+    unready: readonly ChannelEndpoint[],
+    request: CallRequest,
+    route: CallRoute | undefined,
+  ): ChannelEndpoint | "wait" | undefined;
+
+  /** Reports that an endpoint has refused a call's stream without processing it. */
+  streamRefused(endpoint: ChannelEndpoint, request: CallRequest): void;
 
   /** @returns `undefined` if the service has no routing rules; use `pick` in that case */
   route(request: RouteRequest, path: string): CallRoute | undefined;

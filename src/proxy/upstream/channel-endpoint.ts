@@ -4,10 +4,15 @@ import type { LabelSubset } from "../../routing/core/label-subset.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { Address } from "../../shared/core/instance.ts";
+import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { verdictOnFailure } from "./attempt-verdict.ts";
 import type { ChannelEndpoint } from "./channel-balancing.ts";
+import type { UnreachableEjector } from "./ejections.ts";
 import type { UpstreamService } from "./upstream-service.ts";
+
+/** Multiplies the connect timeout, because a channel's connection includes the TLS and HTTP/2 handshakes. */
+const HANDSHAKES_FACTOR = 2;
 
 /** An endpoint with a fixed address; its weight and state are always current. */
 export class BalancedEndpoint implements ChannelEndpoint {
@@ -15,10 +20,15 @@ export class BalancedEndpoint implements ChannelEndpoint {
   readonly address: Address;
   readonly port: number;
   readonly tls: AttemptTarget["tls"];
-  readonly #upstream: UpstreamService;
+  readonly upstream: UpstreamService;
+  readonly spansRegions: boolean;
+  isDown = false;
+  readonly #returnCount: number;
+  readonly #ejections: UnreachableEjector | undefined;
+  #cancelTimeout: (() => void) | undefined;
   readonly #clock: Clock;
   /** True once the process is no longer registered, or no longer at this address. */
-  hasLeft = false;
+  #hasLeft = false;
   #failure: { readonly status: number; readonly refusedBy: string | undefined } | undefined;
 
   constructor(
@@ -26,12 +36,16 @@ export class BalancedEndpoint implements ChannelEndpoint {
     { address, port, tls }: AttemptTarget,
     upstream: UpstreamService,
     clock: Clock,
+    ejections: UnreachableEjector | undefined,
   ) {
+    this.spansRegions = upstream.spansRegions;
+    this.#returnCount = load.returnCount;
+    this.#ejections = ejections;
     this.load = load;
     this.address = address;
     this.port = port;
     this.tls = tls;
-    this.#upstream = upstream;
+    this.upstream = upstream;
     this.#clock = clock;
   }
 
@@ -44,15 +58,54 @@ export class BalancedEndpoint implements ChannelEndpoint {
   }
 
   get isLeaving(): boolean {
-    if (this.hasLeft) return true;
+    if (this.#hasLeft) return true;
     if (this.load.endpoint.state !== "draining") return false;
+    if (this.upstream.failover?.firstUsable("grpc") !== undefined) return true;
     // Draining endpoints are candidates only if no others exist, so checking the first candidate is enough.
-    return this.#upstream.candidates[0]?.endpoint.state !== "draining";
+    return this.upstream.candidates[0]?.endpoint.state !== "draining";
+  }
+
+  /** Whether the client must connect again at once, because gRPC's own backoff would delay the end of a failover. */
+  get isOutdated(): boolean {
+    return (
+      this.#returnCount !== this.load.returnCount ||
+      this.spansRegions !== this.upstream.spansRegions
+    );
+  }
+
+  connectionIs(state: "ready" | "connecting" | "failed"): void {
+    if (state === "connecting") {
+      const timeoutMs = this.upstream.settings.connectTimeoutMs * HANDSHAKES_FACTOR;
+      this.#cancelTimeout ??= startPeerTimeout(this.#clock, timeoutMs, () =>
+        this.connectionIs("failed"),
+      );
+      return;
+    }
+    this.#cancelTimeout?.();
+    this.#cancelTimeout = undefined;
+    this.isDown = state === "failed";
+    if (this.isDown && !this.isOutdated) this.eject("a gRPC channel cannot connect to it");
+  }
+
+  eject(why: string): void {
+    this.#ejections?.connectFailed(
+      { service: this.upstream, load: this.load, traffic: "grpc" },
+      why,
+    );
+  }
+
+  leave(): void {
+    this.#hasLeft = true;
+    this.stopTimeout();
+  }
+
+  stopTimeout(): void {
+    this.#cancelTimeout?.();
   }
 
   begin(): number {
     const nowMs = this.#clock.nowMs();
-    this.#upstream.begin(this.load, nowMs);
+    this.upstream.begin(this.load, nowMs);
     return nowMs;
   }
 
@@ -63,16 +116,18 @@ export class BalancedEndpoint implements ChannelEndpoint {
   }
 
   refusedByMesh(): void {
-    this.#upstream.stats.refusedByMesh(this.load);
+    this.upstream.stats.refusedByMesh(this.load);
   }
 
   failed(status: number, refusedBy: string | undefined): void {
+    // The gRPC client itself generates these two statuses for a lost connection and a missed deadline.
+    if (status !== 503 && status !== 504) this.load.answeredAtMs = this.#clock.nowMs();
     this.#failure = { status, refusedBy };
   }
 
   reported(report: LoadReport, subset?: LabelSubset): void {
-    const choice = this.#upstream.choiceOf(subset);
-    this.#upstream.reported(this.load, report, this.#clock.nowMs(), choice);
+    const choice = this.upstream.choiceOf(subset);
+    this.upstream.reported(this.load, report, this.#clock.nowMs(), choice);
   }
 
   end(
@@ -82,7 +137,7 @@ export class BalancedEndpoint implements ChannelEndpoint {
     subset?: LabelSubset,
   ): void {
     const nowMs = this.#clock.nowMs();
-    const choice = this.#upstream.choiceOf(subset);
+    const choice = this.upstream.choiceOf(subset);
     const { load } = this;
     const outcome = result === "failure" && load.wasCut(beganAtMs) ? "cancelled" : result;
     const verdict =
@@ -90,9 +145,9 @@ export class BalancedEndpoint implements ChannelEndpoint {
       verdictOnFailure(
         { ...this.#failure, end: "responded", beganAtMs, nowMs },
         load,
-        this.#upstream,
+        this.upstream,
       );
     this.#failure = undefined;
-    this.#upstream.end(load, outcome, beganAtMs, nowMs, respondedAtMs, undefined, choice, verdict);
+    this.upstream.end(load, outcome, beganAtMs, nowMs, respondedAtMs, undefined, choice, verdict);
   }
 }

@@ -1,5 +1,10 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import { type CallDestination, choosePort, portNameFor } from "../../routing/core/port-choice.ts";
+import {
+  type CallDestination,
+  choosePort,
+  portNameFor,
+  type TrafficKind,
+} from "../../routing/core/port-choice.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { Port } from "../../shared/core/instance.ts";
 import type { UpstreamService } from "./upstream-service.ts";
@@ -17,7 +22,7 @@ export function usableInstance(service: UpstreamService, id: string): EndpointLo
     : load;
 }
 
-/** Whether an instance with the selected port can accept a new connection, or is being replaced. */
+/** Whether an instance with the selected port can accept a new connection in any region, or is being replaced. */
 export function hasUsableDestination(
   service: UpstreamService,
   { instance, targetPort }: CallDestination,
@@ -27,7 +32,14 @@ export function hasUsableDestination(
     ports.some(({ name }) => name === (targetPort ?? name));
   return (
     loads.some((load) => load && hasPort(load.endpoint)) ||
-    service.awaitsReplacement(undefined, (one) => one.id === (instance ?? one.id) && hasPort(one))
+    service.awaitsReplacement(
+      undefined,
+      (one) => one.id === (instance ?? one.id) && hasPort(one),
+    ) ||
+    (instance === undefined &&
+      service.failover
+        ?.allowed("tcp")
+        .some((target) => hasUsableDestination(target, { targetPort })) === true)
   );
 }
 
@@ -53,7 +65,18 @@ export function portForNewConnection(
     ...service.candidates.map(({ endpoint }) => endpoint),
     ...service.restarts.awaited,
   ];
-  return others.map(portOf).find((one) => one !== undefined);
+  return (
+    others.map(portOf).find((one) => one !== undefined) ??
+    service.failover
+      ?.allowed("http")
+      .map((target) => portForNewConnection(target, destination))
+      .find((one) => one !== undefined)
+  );
+}
+
+/** Returns the type of traffic that the service's default port carries. */
+export function usualTraffic(service: UpstreamService): TrafficKind {
+  return portForNewConnection(service)?.protocol === "tcp" ? "tcp" : "http";
 }
 
 /** Why the selected instance or port cannot be used; `undefined` if the selection is not the cause. */

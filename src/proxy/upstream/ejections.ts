@@ -2,7 +2,9 @@ import { countConsecutiveFailures, ejectionMs } from "../../balancing/core/eject
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { TrafficKind } from "../../routing/core/port-choice.ts";
 import { isBehindAgent } from "../../shared/core/agent-labels.ts";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { Random } from "../../shared/core/random.ts";
+import { acceptsForeignCallers } from "../../shared/core/regions.ts";
 import type {
   ProbeResult,
   Prober,
@@ -19,14 +21,24 @@ const SUSPICION_INTERVAL_MS = 5_000;
 /** How long to wait for a trial request. Long enough for three health checks, 15 s apart, to detect a dead application. */
 export const TRIAL_WAIT_MS = 60_000;
 
+/** Limits the pause between probes to 4 s if requests may fail over, so that they return within 10 s. */
+const MAX_FAILOVER_BACKOFF_STEPS = 3;
+
+/** Multiplies the connect timeout for a probe of another region, whose handshake takes several long round trips. */
+const FOREIGN_PROBE_FACTOR = 2;
+
 export interface EjectorDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly prober: Prober<TcpProbeTarget>;
   /** Asks a TCP endpoint's agent to connect to its application. Omitted by the Node library, which has no TCP ports. */
   readonly tunnelProber?: ViaAgentProber | undefined;
+  /** Completes a mutual TLS handshake with an endpoint's agent, without reaching the application. */
+  readonly handshakeProber?: ViaAgentProber | undefined;
   /** Replaces the connections to one process of an endpoint; `key` comes from `poolKey`. */
   readonly retirePool: (key: string) => void;
+  /** Called when an endpoint of a service that spans regions becomes unreachable or reachable. */
+  readonly onReachability?: (service: UpstreamService) => void;
 }
 
 /** An endpoint that may be down, and the traffic type that failed, which selects the port to probe. */
@@ -59,6 +71,7 @@ export class UnreachableEjector {
   readonly #pending = new Map<EndpointLoad, () => void>();
   /** For each endpoint, a function that cancels the wait for its trial request. */
   readonly #awaitedTrials = new Map<EndpointLoad, () => void>();
+  readonly #tests = new Map<AbortController, () => void>();
   #isStopped = false;
 
   constructor(deps: EjectorDependencies) {
@@ -73,12 +86,12 @@ export class UnreachableEjector {
   }
 
   /** Probes an endpoint after an ambiguous failure: a dead machine, a slow service or an impatient client. */
-  suspected(suspect: SuspectEndpoint): void {
+  suspected(suspect: SuspectEndpoint, intervalMs = SUSPICION_INTERVAL_MS): void {
     const { service, load } = suspect;
     if (this.#isStopped || this.#pending.has(load) || !service.hasOthers(load)) return;
     const nowMs = this.#deps.clock.nowMs();
     const history = this.#historyOf(load);
-    if (nowMs - history.checkedAtMs < SUSPICION_INTERVAL_MS) return;
+    if (nowMs - history.checkedAtMs < intervalMs) return;
     history.checkedAtMs = nowMs;
     this.#probe(suspect);
   }
@@ -90,10 +103,24 @@ export class UnreachableEjector {
       this.#return(suspect);
   }
 
+  /** Opens one connection to an endpoint. A failure ejects nothing, but a success ends an ejection's backoff. */
+  async test(suspect: SuspectEndpoint): Promise<ProbeResult> {
+    const { service, load, traffic } = suspect;
+    const target = service.targetOf(load.endpoint, traffic);
+    if (target === undefined || this.#isStopped)
+      return { ok: false, detail: "this agent cannot use its address or its ports" };
+    const abort = new AbortController();
+    this.#tests.set(abort, () => abort.abort());
+    const result = await this.#connect(suspect, target, abort.signal).result;
+    this.#tests.delete(abort);
+    if (result.ok && load.isUnreachable && !this.#isStopped) this.#probe(suspect);
+    return result;
+  }
+
   /** Cancels all timers and probes, and prevents new ones. */
   stop(): void {
     this.#isStopped = true;
-    for (const timers of [this.#pending, this.#awaitedTrials]) {
+    for (const timers of [this.#pending, this.#awaitedTrials, this.#tests]) {
       for (const cancel of timers.values()) cancel();
       timers.clear();
     }
@@ -106,19 +133,32 @@ export class UnreachableEjector {
     history.failures = countConsecutiveFailures(history.failures, nowMs - history.returnedAtMs);
     service.eject(load, { why, sinceMs: nowMs });
     this.#probeLater(suspect);
+    if (service.spansRegions) this.#deps.onReachability?.(service);
+    if (service.failover !== undefined && !load.isUnproven) this.#suspectOutage(suspect, nowMs);
+  }
+
+  /** Probes all endpoints at once unless one is responding, so that requests do not have to find each dead one. */
+  #suspectOutage({ service, traffic }: SuspectEndpoint, nowMs: number): void {
+    const { usable, settings } = service;
+    if (usable.some(({ respondedAtMs }) => nowMs - respondedAtMs < settings.connectTimeoutMs))
+      return;
+    for (const load of usable)
+      this.suspected({ service, load, traffic }, settings.connectTimeoutMs);
   }
 
   #probeLater(suspect: SuspectEndpoint): void {
     const { clock, random } = this.#deps;
     const { failures } = this.#historyOf(suspect.load);
     this.#pending.get(suspect.load)?.();
-    const cancel = clock.after(ejectionMs(failures, random), () => this.#probe(suspect));
+    const steps = suspect.service.failover
+      ? Math.min(failures, MAX_FAILOVER_BACKOFF_STEPS)
+      : failures;
+    const cancel = clock.after(ejectionMs(steps, random), () => this.#probe(suspect));
     this.#pending.set(suspect.load, cancel);
   }
 
   #probe(suspect: SuspectEndpoint): void {
     const { service, load, traffic } = suspect;
-    const { clock, prober, tunnelProber } = this.#deps;
     this.#pending.get(load)?.();
     this.#pending.delete(load);
     const target = service.targetOf(load.endpoint, traffic);
@@ -126,24 +166,41 @@ export class UnreachableEjector {
       service.restore(load);
       return;
     }
-    const { address, port } = target;
     // A Unix socket accepts or refuses immediately, so a real request can serve as the probe.
-    if (address.kind === "unix") {
+    if (target.address.kind === "unix") {
       this.#return(suspect);
       return;
     }
     const abort = new AbortController();
     this.#pending.set(load, () => abort.abort());
-    const { connectTimeoutMs } = service.settings;
-    const beganAtMs = clock.nowMs();
-    const probe = { kind: "tcp", host: address.value, port } as const;
-    // Probe the application through a tunnel, because clients that stay connected to a backup send no trial request.
-    const isTunnel = load.isUnreachable && traffic === "tcp" && target.tls?.kind === "mesh";
-    const tunnel = isTunnel ? tunnelProber?.(target, connectTimeoutMs, abort.signal) : undefined;
-    const reachesApplication = tunnel !== undefined || !isBehindAgent(load.endpoint);
-    void (tunnel ?? prober.probe(probe, connectTimeoutMs, abort.signal)).then((result) => {
-      if (!abort.signal.aborted) this.#probed(suspect, result, beganAtMs, reachesApplication);
+    const beganAtMs = this.#deps.clock.nowMs();
+    const { result, reachesApplication } = this.#connect(suspect, target, abort.signal);
+    void result.then((ended) => {
+      if (!abort.signal.aborted) this.#probed(suspect, ended, beganAtMs, reachesApplication);
     });
+  }
+
+  #connect(
+    { service, load, traffic }: SuspectEndpoint,
+    target: AttemptTarget,
+    signal: AbortSignal,
+  ): { readonly result: Promise<ProbeResult>; readonly reachesApplication: boolean } {
+    const { prober, tunnelProber, handshakeProber } = this.#deps;
+    const { address, port, tls } = target;
+    const timeoutMs =
+      service.settings.connectTimeoutMs * (service.imported ? FOREIGN_PROBE_FACTOR : 1);
+    // Probe the application through a tunnel, because clients that stay connected to a backup send no trial request.
+    const isTunnel = load.isUnreachable && traffic === "tcp" && tls?.kind === "mesh";
+    // A relay accepts connections for a dead instance, and the kernel for a frozen agent. Older agents lack this probe.
+    const isHandshake =
+      service.spansRegions && tls?.kind === "mesh" && acceptsForeignCallers(load.endpoint);
+    const tunnel = isTunnel ? tunnelProber?.(target, timeoutMs, signal) : undefined;
+    const secure =
+      tunnel ?? (isHandshake ? handshakeProber?.(target, timeoutMs, signal) : undefined);
+    return {
+      result: secure ?? prober.probe({ kind: "tcp", host: address.value, port }, timeoutMs, signal),
+      reachesApplication: tunnel !== undefined || !isBehindAgent(load.endpoint),
+    };
   }
 
   #probed(
@@ -178,6 +235,10 @@ export class UnreachableEjector {
     this.#pending.get(load)?.();
     this.#pending.delete(load);
     this.#historyOf(load).returnedAtMs = this.#deps.clock.nowMs();
+    if (service.spansRegions) {
+      load.returnCount += 1;
+      this.#deps.onReachability?.(service);
+    }
     const wereAllEjected = service.candidates[0]?.ejection !== undefined;
     if (isProven) service.restore(load);
     else this.#offerTrial(suspect);

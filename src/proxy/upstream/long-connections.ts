@@ -62,6 +62,14 @@ export class LongConnectionCloser {
     }
   }
 
+  /** Cuts the connections to a failover target, because the local instances serve all new connections again. */
+  failBack(target: UpstreamService): void {
+    for (const load of [...target.loads, ...target.retired]) {
+      this.#cut(target, load, FAILBACK_REASON);
+      this.#unwanted.delete(load);
+    }
+  }
+
   stop(): void {
     for (const cancel of this.#cancels) cancel();
     this.#cancels.clear();

@@ -5,6 +5,7 @@ import { drawFault } from "../../routing/core/fault.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
+import type { ForeignChoice } from "../failover/service-failover.ts";
 import type { RequestRouting } from "../request/request-routing.ts";
 import type { InProcessRequest } from "../request/router.ts";
 import type { CallRequest, CallRoute, ChannelEndpoint } from "./channel-balancing.ts";
@@ -26,6 +27,8 @@ export interface RoutedCallContext {
 }
 
 export class RoutedCall implements CallRoute {
+  /** Set while the call goes to another region. */
+  foreign: ForeignChoice | undefined;
   readonly #decide: () => RequestRouting<InProcessRequest>;
   #isUndecided: boolean;
   #routing: RequestRouting<InProcessRequest>;
@@ -79,6 +82,12 @@ export class RoutedCall implements CallRoute {
     return load && (this.#called.endpointOf(load) ?? this.#called.pickWithPort(choice, key, tried));
   }
 
+  /** Returns the local service of the call, after leaving a backend that has no endpoint besides `down`. */
+  serviceWithout(down: readonly EndpointLoad[], nowMs: number): UpstreamService | undefined {
+    const { service } = this.#routing;
+    return service && this.#routing.rerouteForRetry(service, down, nowMs);
+  }
+
   whyEmpty(): string {
     const { service, decision } = this.#routing;
     if (service !== undefined) return explainUnroutable(service, decision);
@@ -91,7 +100,7 @@ export class RoutedCall implements CallRoute {
   }
 
   reported(endpoint: ChannelEndpoint, report: LoadReport): void {
-    (endpoint as BalancedEndpoint).reported(report, this.decision.backend.subset);
+    (endpoint as BalancedEndpoint).reported(report, (this.foreign ?? this.decision.backend).subset);
   }
 
   end(
@@ -100,11 +109,12 @@ export class RoutedCall implements CallRoute {
     beganAtMs: number,
     respondedAtMs = this.#called.clock.nowMs(),
   ): void {
-    const { subset } = this.decision.backend;
+    const { subset } = this.foreign ?? this.decision.backend;
     const { service } = this.#routing;
-    if (outcome === "failure" && service) this.#routing.offerFallback(service, respondedAtMs);
+    if (outcome === "failure" && service && !this.foreign)
+      this.#routing.offerFallback(service, respondedAtMs);
     (endpoint as BalancedEndpoint).end(outcome, beganAtMs, respondedAtMs, subset);
-    this.#routing.count(outcome, respondedAtMs - beganAtMs);
+    this.#routing.count(outcome, respondedAtMs - beganAtMs, this.foreign !== undefined);
   }
 
   injected(outcome: AttemptOutcome, delayMs: number): void {

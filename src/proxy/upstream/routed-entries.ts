@@ -4,7 +4,7 @@ import type { ServiceEntry, ServiceTable } from "./service-table.ts";
 /** A service's rules may refer to a second service, whose rules may refer to a third. */
 const MAX_HOPS = 2;
 
-/** Watches a service and the services that its rules refer to. */
+/** Watches a service, the services that its rules refer to, and their failover targets. */
 export class RoutedServiceWatcher {
   readonly #table: ServiceTable;
   readonly #entry: ServiceEntry;
@@ -33,6 +33,12 @@ export class RoutedServiceWatcher {
     for (let hop = 0; hop < MAX_HOPS; hop++) {
       const named = [...wanted].flatMap(({ upstream }) => upstream.rules?.others ?? []);
       for (const entry of named.flatMap((key) => this.#subscribe(key) ?? [])) wanted.add(entry);
+    }
+    for (const { entry } of [...wanted].flatMap(
+      ({ upstream }) => upstream.failover?.targets ?? [],
+    )) {
+      const target = this.#table.entry(entry.upstream.key);
+      if (target !== undefined) wanted.add(target);
     }
     for (const [entry, unfollow] of this.#followed) {
       if (wanted.delete(entry)) continue;

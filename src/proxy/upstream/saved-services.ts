@@ -9,7 +9,8 @@ export function toSavedService(
 ): SavedService | undefined {
   const { key, set, defaults, resources, resourcesPosition, upstream } = entry;
   const resume = set.resumeToken();
-  const isEmpty = set.endpoints().length === 0 && upstream.rules === undefined;
+  const isEmpty =
+    set.endpoints().length === 0 && upstream.rules === undefined && !upstream.spansRegions;
   if (resume === undefined || isEmpty) return undefined;
   return {
     ...splitServiceKey(key),

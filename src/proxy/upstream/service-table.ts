@@ -11,6 +11,7 @@ import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import type { RegionTrust, SecurityMode } from "../../shared/core/trust.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
+import { FailoverLinks } from "../failover/failover-links.ts";
 import type { AllowedSockets } from "./allowed-sockets.ts";
 import type { LongConnectionCloser } from "./long-connections.ts";
 import { ResourceRollbackGuard } from "./older-resources.ts";
@@ -59,6 +60,8 @@ export interface ServiceTableOptions {
   readonly regionsOf?: () => readonly RegionTrust[] | undefined;
   /** Returns the requests from other regions at this program's own instances, which drains must wait for too. */
   readonly foreignRequests?: () => InFlightRequestSource | undefined;
+  /** Returns the service in this program's certificate. Default: the program has no identity, and never fails over. */
+  readonly identityOf?: (() => ServiceKey | undefined) | undefined;
   /** Keeps sessions on draining endpoints. Default: sessions move immediately. */
   readonly sessionDrains?: SessionDrains | undefined;
   /** Default: connections stay open whatever happens to their endpoints. */
@@ -77,6 +80,7 @@ export interface ServiceTableOptions {
 
 export class ServiceTable implements WatchedServices, InFlightRequestSource {
   readonly wantsAll: boolean;
+  readonly failovers: FailoverLinks | undefined;
   readonly #options: ServiceTableOptions;
   readonly #entries = new Map<ServiceKey, ServiceEntry>();
   /** The same entries by namespace and name, so that a request does not have to build and hash a key. */
@@ -86,11 +90,13 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
   readonly #observers = new Set<() => void>();
   readonly #unused = new UnusedServices();
   readonly #older = new ResourceRollbackGuard<ServiceEntry>();
+  readonly #unnotified = new Set<ServiceKey>();
   #isFullReported = false;
 
   constructor(options: ServiceTableOptions) {
     this.#options = options;
     this.wantsAll = options.wantsAll;
+    this.failovers = options.identityOf && new FailoverLinks(this, options.identityOf);
   }
 
   get size(): number {
@@ -181,15 +187,28 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
 
   /** Call when the results of `settingsOf` change. */
   settingsChanged(): void {
-    const { settingsOf, isPolicyFixed } = this.#options;
-    for (const entry of this.#entries.values()) {
-      if (!isPolicyFixed(entry.key)) this.#setDefaults(entry, entry.defaults);
-      else {
-        entry.unknownPolicy = "";
-        entry.upstream.setSettings(settingsOf(entry.key));
-      }
-    }
+    for (const entry of this.#entries.values()) this.#applySettings(entry);
     for (const listener of this.#observers) listener();
+  }
+
+  #applySettings(entry: ServiceEntry): void {
+    const { settingsOf, isPolicyFixed } = this.#options;
+    if (!isPolicyFixed(entry.key)) this.#setDefaults(entry, entry.defaults);
+    else {
+      entry.unknownPolicy = "";
+      entry.upstream.setSettings(settingsOf(entry.key));
+    }
+  }
+
+  /** Notifies the service's followers of a change that may start or end a failover. */
+  reachabilityChanged(key: ServiceKey): void {
+    // Notify later and only once, because many endpoints fail together, and the caller may itself be a follower.
+    if (this.#unnotified.has(key)) return;
+    this.#unnotified.add(key);
+    this.#options.clock.after(0, () => {
+      this.#unnotified.delete(key);
+      this.#changed(key);
+    });
   }
 
   socketsChanged(): void {
@@ -363,6 +382,8 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
       (this.#entries.get(key)?.upstream.openCount ?? 0) > 0 ||
       this.#options.isConfigured?.(key) === true;
     if (isNeeded) return false;
+    const entry = this.#entries.get(key);
+    if (entry !== undefined) this.failovers?.release(entry);
     this.#entries.delete(key);
     const { namespace, service } = splitServiceKey(key);
     const named = this.#byName.get(namespace);
@@ -410,6 +431,9 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
   #setResources(entry: ServiceEntry, resources: ServiceRecord["resources"]): string {
     const former = entry.upstream.rules;
     const refusal = applyServiceResources(entry, resources, this.#options.log);
+    const { imported } = entry.upstream;
+    this.failovers?.update(entry, this.#options.clock.nowMs());
+    if (entry.upstream.imported?.service !== imported?.service) this.#applySettings(entry);
     if (entry.upstream.rules === former) return refusal;
     for (const other of entry.upstream.rules?.needed ?? []) {
       const { namespace, service } = splitServiceKey(other);

@@ -21,6 +21,7 @@ import type { ServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
 import { RetryBudget } from "../core/retry-budget.ts";
 import type { AttemptLimits } from "../exchange.ts";
+import type { ImportState, ServiceFailover } from "../failover/service-failover.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
 import { ServiceStats } from "../telemetry/service-stats.ts";
 import { AllowedSockets } from "./allowed-sockets.ts";
@@ -56,6 +57,10 @@ export class UpstreamService {
   limits: ServiceLimits | undefined;
   /** Returns the usable endpoints of the service to which a Route would send the latest failed request instead. */
   fallback: (() => readonly EndpointLoad[]) | undefined;
+  /** Set if the service's requests may go to other regions. */
+  failover: ServiceFailover | undefined;
+  /** Set if the service belongs to another region. */
+  imported: ImportState | undefined;
   /** Whether an instance has ever replied on a TCP connection. Until then, the protocol may be one that has no replies. */
   hasReplies = false;
   #settings: ServiceSettings;
@@ -84,6 +89,11 @@ export class UpstreamService {
 
   get settings(): ServiceSettings {
     return this.#settings;
+  }
+
+  /** Whether the service is imported or may fail over. */
+  get spansRegions(): boolean {
+    return this.failover !== undefined || this.imported !== undefined;
   }
 
   /** Whether the policy depends on the client, so that `pick` needs a key. */
@@ -122,7 +132,7 @@ export class UpstreamService {
 
   /** The number of requests that count towards the in-flight limit. */
   get openCount(): number {
-    return this.stats.inFlight + this.heldCount;
+    return this.stats.inFlight + this.heldCount + (this.failover?.inFlight ?? 0);
   }
 
   /** See `EndpointBalancer.usable`. */
@@ -240,9 +250,9 @@ export class UpstreamService {
     this.#outliers.recover(load, nowMs);
   }
 
-  /** Whether `load` belongs to the service, and the service has another endpoint or a fallback. */
+  /** Whether `load` belongs to the service, and the service has another endpoint, a fallback or a region. */
   hasOthers(load: EndpointLoad): boolean {
-    const isAlone = this.#byId.size < 2 && this.fallback === undefined;
+    const isAlone = this.#byId.size < 2 && this.fallback === undefined && !this.spansRegions;
     return !isAlone && this.#byId.get(load.endpoint.id) === load;
   }
 
@@ -254,7 +264,8 @@ export class UpstreamService {
   /** Returns the limits of an attempt. An endpoint without an alternative gets the full connect timeout. */
   limitsFor(load: EndpointLoad): AttemptLimits {
     const isOnly = this.candidates.length < 2 || this.#settings.retryAttempts === 0;
-    const needsTime = isOnly || load.isFar || load.ejection !== undefined;
+    const needsTime =
+      isOnly || load.isFar || this.imported !== undefined || load.ejection !== undefined;
     return needsTime ? this.#settings : this.#quickLimits;
   }
 

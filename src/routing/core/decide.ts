@@ -1,6 +1,7 @@
 import { hash32 } from "../../shared/core/hash.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
+import { failoverSubset } from "./failover-subset.ts";
 import {
   checkEntry,
   type EntryCheck,
@@ -8,6 +9,7 @@ import {
   guardsAfterRewrites,
   refusalOf,
 } from "./guard-checks.ts";
+import type { LabelSubset } from "./label-subset.ts";
 import { combineMessageChanges, type MessageChanges, redirectLocation } from "./message-changes.ts";
 import type { RouteRequest } from "./request-match.ts";
 import type { RedirectSpec } from "./route-spec.ts";
@@ -29,6 +31,8 @@ export interface RoutingContext<Request> extends RuleChoiceContext<Request> {
   canServe(backend: Backend): boolean;
   /** Whether requests to a backend wait for the replacement of its last instance. Default: they do not. */
   isHolding?(backend: Backend): boolean;
+  /** Whether another region has a usable instance of the service in this subset. Default: none has. */
+  canFailOver?(service: ServiceKey, subset: LabelSubset | undefined): boolean;
   /**
    * @param field `header:NAME` or `cookie:NAME`, as in `sticky`
    * @returns `""` if the request lacks the field
@@ -193,7 +197,7 @@ function redirectOf(
 }
 
 function backendOf<Request>(
-  { fallback, whole, service }: ServiceRules,
+  rules: ServiceRules,
   { split }: CompiledRule,
   stickyKey: string,
   facts: RoutingContext<Request>,
@@ -207,14 +211,22 @@ function backendOf<Request>(
     (!failsWhenEmpty || one.origin === first.origin) && facts.canServe(one);
   const other = chooseBackend(backends, key, random, isEligible);
   if (other !== undefined) return other;
+  const { fallback, whole, service } = rules;
   const last =
     first.service === service && !failsWhenEmpty
       ? (chooseBackend(fallback.split.backends, key, random, isEligible) ?? whole)
       : first;
+  if (facts.canServe(last)) return last;
+  const canFailOver = (one: Backend): boolean =>
+    one.status === undefined &&
+    (!failsWhenEmpty || one.origin === first.origin) &&
+    facts.canFailOver?.(one.service, failoverSubset(rules, split, one)) === true;
+  const foreign = chooseBackend(backends, key, random, canFailOver);
+  if (foreign !== undefined || canFailOver(last)) return foreign ?? last;
   // A backend that is restarting is a better choice than one that is down.
   const isHolding = (one: Backend): boolean =>
     (!failsWhenEmpty || one.origin === first.origin) && facts.isHolding?.(one) === true;
-  if (!backends.some(isHolding) || isHolding(last) || facts.canServe(last)) return last;
+  if (!backends.some(isHolding) || isHolding(last)) return last;
   return chooseBackend(backends, key, random, isHolding) ?? last;
 }
 

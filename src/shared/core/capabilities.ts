@@ -38,6 +38,7 @@ export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly Re
  * `route-guards`: reads the kind `GuardedRoute`.
  * `status`: reads `shares_status` in the welcome and in heartbeats.
  * `tap`, which only `weir agent` and `weir gateway` add: responds to tap requests.
+ * `regions`, which only a data plane with a mesh identity adds: calls imports, and fails over to them.
  */
 export const AGENT_CAPABILITIES: readonly string[] = [
   "format-guard",

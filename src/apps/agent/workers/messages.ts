@@ -5,6 +5,7 @@ import type { LimitShare } from "../../../routing/core/limits/limit-spec.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { FailoverReport } from "../../../shared/core/status-report.ts";
 import type { ClusterTrust } from "../../../shared/core/trust.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
@@ -75,6 +76,7 @@ export type ToPrimary =
   | { readonly type: "subscribe" | "unsubscribe"; readonly key: ServiceKey }
   /** Sent once a second, even without traffic. */
   | { readonly type: "traffic"; readonly traffic: readonly ServiceTraffic[] }
+  | { readonly type: "failovers"; readonly reports: readonly FailoverReport[] }
   | { readonly type: "demand"; readonly demands: readonly ProcessDemand[] }
   | { readonly type: "answer"; readonly id: number; readonly answer: WorkerResponses[WorkerQuery] }
   | { readonly type: "tapped"; readonly records: readonly unknown[] };

@@ -4,6 +4,7 @@ import type { Uplink, UplinkOptions } from "../../../proxy/uplink.ts";
 import { EMPTY_DIGEST } from "../../../shared/core/digest.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import type { FailoverReport } from "../../../shared/core/status-report.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import type { ServiceChange, ToPrimary } from "./messages.ts";
 
@@ -17,6 +18,7 @@ export class PrimaryLink implements Uplink {
   readonly options: UplinkOptions;
   readonly #send: (message: ToPrimary) => void;
   readonly #endpoints = new Map<ServiceKey, Map<string, Endpoint>>();
+  #hadFailovers = false;
 
   constructor(options: UplinkOptions, send: (message: ToPrimary) => void) {
     this.options = options;
@@ -50,6 +52,12 @@ export class PrimaryLink implements Uplink {
 
   reportDemand(): void {
     this.#send({ type: "demand", demands: this.options.limits.takeDemand(true) });
+  }
+
+  shareFailovers(reports: readonly FailoverReport[]): readonly FailoverReport[] {
+    if (this.#hadFailovers || reports.length > 0) this.#send({ type: "failovers", reports });
+    this.#hadFailovers = reports.length > 0;
+    return [];
   }
 
   changed(change: ServiceChange): void {

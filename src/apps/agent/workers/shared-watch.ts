@@ -7,6 +7,8 @@ import type { Uplink, UplinkFactory, UplinkOptions } from "../../../proxy/uplink
 import { type LimitShare, MAX_DEMANDS } from "../../../routing/core/limits/limit-spec.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import type { FailoverReport } from "../../../shared/core/status-report.ts";
+import { mergeFailovers } from "./core/merge-failovers.ts";
 import {
   divideRateLimits,
   type ProcessDemand,
@@ -33,6 +35,7 @@ export class SharedWatch {
   readonly #views = new Set<WorkerSubscriptions>();
   /** The last rate limit demand of each process. The key `undefined` stands for the primary. */
   readonly #demands = new Map<WorkerSubscriptions | undefined, readonly ProcessDemand[]>();
+  readonly #failovers = new Map<WorkerSubscriptions, readonly FailoverReport[]>();
   #sums = sumDemands([]);
   #parts = new Map<string, number>();
   #open: (UplinkOptions & { readonly watch: EndpointWatch }) | undefined;
@@ -60,6 +63,7 @@ export class SharedWatch {
       ended: () => {
         this.#views.delete(view);
         this.#demands.delete(view);
+        this.#failovers.delete(view);
         for (const key of view.keys) {
           this.#open?.watch.reportRequests(key, endpointsOf(view, key));
           view.forget(key);
@@ -82,6 +86,7 @@ export class SharedWatch {
           table.follow(entry, () => undefined),
         );
     } else if (message.type === "unsubscribe") view.forget(message.key);
+    else if (message.type === "failovers") this.#failovers.set(view, message.reports);
     else if (message.type === "traffic") {
       if (watch.state.isConnected) watch.reportTraffic(() => message.traffic);
       else this.#open.onReportsDropped?.(message.traffic.length);
@@ -153,6 +158,7 @@ export class SharedWatch {
       unsubscribe: (namespace, service) => watch.unsubscribe(namespace, service),
       reportTraffic: (take) => watch.reportTraffic(take),
       becameIdle: (key, endpoint) => watch.reportRequests(key, [endpoint]),
+      shareFailovers: (own) => mergeFailovers([own, ...this.#failovers.values()].flat()),
       reportDemand: () => {
         limits.apply({ shares: this.#sharesOf(undefined, limits.takeDemand(true)), toWatch: [] });
         watch.reportDemand(() =>

@@ -43,6 +43,10 @@ const schema = z
       })
       .optional(),
     rollout: rolloutPolicyField.optional(),
+    minInstances: z.int().min(1).max(100_000).optional().meta({
+      description:
+        "With fewer usable local instances, a proportional share of the requests fails over to the regions that list the service in `failover`. Default: 1.",
+    }),
   })
   .refine(
     (spec) =>
@@ -68,5 +72,9 @@ export const POLICY: ResourceKind<PolicySpec> = {
     "The load balancing policy of a service. Overrides the policy that the service's instances register.",
   schema,
   isForAgents: true,
-  capabilityOf: (spec) => (JSON.parse(spec).rollout ? "automatic-rollouts" : undefined),
+  capabilityOf: (spec) => {
+    const { minInstances, rollout } = JSON.parse(spec) as PolicySpec;
+    if (minInstances !== undefined) return "regions";
+    return rollout ? "automatic-rollouts" : undefined;
+  },
 };

@@ -48,7 +48,7 @@ export class CallStatsFilter extends experimental.BaseFilter {
 
   override receiveTrailers(status: StatusObject): StatusObject {
     const latencyMs = (this.#respondedAtMs ?? this.#service.nowMs()) - this.#beganAtMs;
-    const ended = { path: this.request.path, endpointId: this.endpointId, latencyMs };
+    const ended = { request: this.request, endpointId: this.endpointId, latencyMs };
     this.#service.callEnded({ ...ended, result: this.#resultOf(status) }, this.route);
     return status;
   }

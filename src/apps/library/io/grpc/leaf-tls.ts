@@ -10,6 +10,11 @@ const CONNECTION_OPTION = "weir.tls_connection";
 
 let connectionCount = 0;
 
+/** Returns options with which gRPC reuses neither an earlier connection nor its backoff. */
+export function withOwnConnection(options: ChannelOptions): ChannelOptions {
+  return { ...options, [CONNECTION_OPTION]: ++connectionCount };
+}
+
 /**
  * Adds TLS to the connections of one endpoint by replacing each subchannel's connector. gRPC supports credentials only
  * per channel, but a service's endpoints differ in TLS during a migration.

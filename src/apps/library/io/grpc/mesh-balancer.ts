@@ -132,10 +132,11 @@ export class MeshBalancer implements experimental.LoadBalancer {
     let isConnecting = false;
     for (const [endpoint, leaf] of this.#leaves) {
       const state = leaf.getConnectivityState();
+      if (endpoint.spansRegions) reportState(endpoint, state);
       if (state === State.READY) continue;
       unready.push(endpoint);
       if (state === State.TRANSIENT_FAILURE || !endpoint.isWanted) continue;
-      isConnecting = true;
+      isConnecting ||= !endpoint.isDown;
       if (state === State.IDLE) idle.push(endpoint);
     }
     const leaves = this.#leaves;
@@ -146,6 +147,12 @@ export class MeshBalancer implements experimental.LoadBalancer {
     // `updateState` ran may have removed the connection.
     for (const endpoint of idle) this.#leaves.get(endpoint)?.exitIdle();
   }
+}
+
+function reportState(endpoint: ChannelEndpoint, state: State): void {
+  if (state === State.READY) endpoint.connectionIs("ready");
+  else if (state === State.TRANSIENT_FAILURE) endpoint.connectionIs("failed");
+  else if (endpoint.isWanted) endpoint.connectionIs("connecting");
 }
 
 function stateOf({ leaves, unready, isConnecting }: ConnectionSnapshot): State {

@@ -30,6 +30,9 @@ class Stage {
       address: { kind: "ip", value: "127.0.0.1" },
       port: 80,
       isWanted: true,
+      spansRegions: false,
+      isDown: false,
+      connectionIs: () => undefined,
       get isLeaving() {
         return stage.isLeaving;
       },

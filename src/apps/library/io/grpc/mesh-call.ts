@@ -10,7 +10,9 @@ import {
 } from "../../../../balancing/binary-orca-report.ts";
 import { httpStatusOfGrpcCode } from "../../../../proxy/core/grpc-status.ts";
 import { outcomeOfGrpcCode } from "../../../../proxy/core/outcome.ts";
+import { REFUSED_STREAM } from "../../../../proxy/http2/frames.ts";
 import type {
+  CallRequest,
   CallRoute,
   ChannelEndpoint,
   ChannelService,
@@ -58,6 +60,7 @@ export class MeshCall implements experimental.PickResult {
   readonly #retries: boolean;
   readonly #route: CallRoute | undefined;
   readonly #ruled: RoutedCallAttempt | undefined;
+  readonly #request: CallRequest | undefined;
   #isStarted = false;
   #untrack: (() => void) | undefined;
 
@@ -68,7 +71,9 @@ export class MeshCall implements experimental.PickResult {
     subchannel: Subchannel,
     retries: boolean,
     route?: CallRoute,
+    request?: CallRequest,
   ) {
+    this.#request = request;
     this.#service = service;
     this.#retries = retries || route?.decision.handling.retries?.on !== undefined;
     this.#route = route;
@@ -171,6 +176,8 @@ export class MeshCall implements experimental.PickResult {
         this.#endWith(status.code, status.metadata);
         if (isCounted && status.metadata.get(REFUSED_BY_HEADER).length > 0)
           this.#endpoint.refusedByMesh();
+        if (status.rstCode === REFUSED_STREAM && this.#request !== undefined)
+          this.#service.streamRefused(this.#endpoint, this.#request);
         listener.onReceiveStatus(status);
       },
     };

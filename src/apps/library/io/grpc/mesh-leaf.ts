@@ -2,7 +2,7 @@ import { type ChannelOptions, experimental, connectivityState as State } from "@
 import type { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
 import type { ChannelEndpoint } from "../../../../proxy/upstream/channel-balancing.ts";
 import { HOST_RECHECK_MS, sharedHostLookup } from "../../../../shared/network/host-lookup.ts";
-import { EndpointTlsConnector } from "./leaf-tls.ts";
+import { EndpointTlsConnector, withOwnConnection } from "./leaf-tls.ts";
 
 /**
  * The connection to one endpoint. Host names are resolved here, because gRPC would resolve them only when connecting,
@@ -26,7 +26,8 @@ export class EndpointConnection extends experimental.LeafLoadBalancer {
     const { address, port } = endpoint;
     const place = address.kind === "unix" ? { path: address.value } : { host: address.value, port };
     const tls = endpoint.tls && new EndpointTlsConnector(endpoint, endpoint.tls, dialer, helper);
-    const options = tls?.options(ofChannel) ?? ofChannel;
+    const options =
+      tls?.options(ofChannel) ?? (endpoint.spansRegions ? withOwnConnection(ofChannel) : ofChannel);
     super({ addresses: [place] }, tls?.helper ?? helper, options, "");
     this.#endpoint = endpoint;
     this.#options = options;

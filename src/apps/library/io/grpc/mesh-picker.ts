@@ -46,6 +46,9 @@ export class MeshPicker implements experimental.Picker {
 
   pick(args: experimental.PickArgs): experimental.PickResult {
     const { route, request } = callFromPickArgs(args) ?? {};
+    const foreign = request && this.#service.pickForeign(this.#connections.unready, request, route);
+    if (foreign === "wait") return QUEUED;
+    if (foreign !== undefined) return this.#call(foreign, args, route) ?? this.#noneReady();
     if (route !== undefined) return this.#pickByRule(route, args);
     const first = this.#service.pick(NOTHING_TRIED, request);
     if (first === undefined)
@@ -65,7 +68,8 @@ export class MeshPicker implements experimental.Picker {
     if (first === undefined) return route.isHolding ? QUEUED : refusal(route.whyEmpty(), false);
     const ready = call(first) ?? call(route.pick(unready, false));
     if (ready !== undefined) return ready;
-    if (leaves.get(first)?.getConnectivityState() === State.CONNECTING) return QUEUED;
+    if (leaves.get(first)?.getConnectivityState() === State.CONNECTING && !first.isDown)
+      return QUEUED;
     return call(route.pick(unready, true)) ?? this.#noneReady();
   }
 
@@ -88,7 +92,7 @@ export class MeshPicker implements experimental.Picker {
     if (subchannel === null) return undefined;
     const call = callFromPickArgs(args);
     if (call !== undefined) call.endpointId = endpoint.id;
-    return new MeshCall(this.#service, endpoint, subchannel, this.#retries, route);
+    return new MeshCall(this.#service, endpoint, subchannel, this.#retries, route, call?.request);
   }
 
   #noneReady(): experimental.PickResult {
