@@ -5,6 +5,7 @@ import * as discovery from "../gen/weir/v1/discovery.ts";
 import { GatewayServiceService } from "../gen/weir/v1/gateway.ts";
 import { IdentityServiceService } from "../gen/weir/v1/identity.ts";
 import { PolicyServiceService } from "../gen/weir/v1/policy.ts";
+import { RegionServiceService } from "../gen/weir/v1/region.ts";
 import * as registry from "../gen/weir/v1/registry.ts";
 import { ResourceServiceService } from "../gen/weir/v1/resource.ts";
 import { RightsServiceService } from "../gen/weir/v1/rights.ts";
@@ -104,6 +105,7 @@ export const GRPC_SERVICES = {
   gateways: { definition: GatewayServiceService, methods: {} },
   identity: { definition: IdentityServiceService, methods: {} },
   policies: { definition: PolicyServiceService, methods: {} },
+  regions: { definition: RegionServiceService, methods: {} },
   resources: { definition: ResourceServiceService, methods: {} },
   rights: { definition: RightsServiceService, methods: {} },
   rollouts: { definition: RolloutServiceService, methods: {} },

@@ -42,6 +42,7 @@ const IS_REPEATABLE: {
     listPolicyRevisions: true,
     rollbackPolicy: false,
   },
+  regions: { inviteRegion: true, joinRegion: true },
   registry: {
     deregister: false,
     drain: true,

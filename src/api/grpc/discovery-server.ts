@@ -125,7 +125,7 @@ const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/;
 
 const LIMIT_KEY = /^[0-9a-z]{0,16}$/;
 
-class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
+export class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
   /**
    * Whether a half-close must be confirmed. True for data plane agents, because drains stop waiting for an agent that
    * half-closes its stream.

@@ -305,6 +305,11 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly CliCommand[]>> = {
       load: async () => (await import("./members.ts")).defineMembers,
     },
     {
+      name: "region",
+      description: "connect this cluster to another cluster, for shared services and failover",
+      load: async () => (await import("./regions/region.ts")).defineRegion,
+    },
+    {
       name: "alarms",
       description: "test the notification channels for alarms",
       load: async () => (await import("./alarms.ts")).defineAlarms,

@@ -12,6 +12,7 @@ import { limits } from "./limits/feature.ts";
 import { ownNats } from "./own-nats/feature.ts";
 import { policies } from "./policies/feature.ts";
 import { regions } from "./regions/feature.ts";
+import { regionTrust } from "./regions/trust/feature.ts";
 import type { ResourceKind } from "./resources/kind.ts";
 import { rights } from "./rights/feature.ts";
 import { rollouts } from "./rollouts/feature.ts";
@@ -72,6 +73,7 @@ const FEATURES = {
   routes,
   rollouts,
   regions,
+  regionTrust,
   xds,
   backups,
   gateways,

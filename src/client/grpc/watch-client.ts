@@ -1,4 +1,4 @@
-import { status } from "@grpc/grpc-js";
+import { Client, status } from "@grpc/grpc-js";
 import {
   ackToWire,
   inFlightToWire,
@@ -6,7 +6,7 @@ import {
   updateFromWire,
 } from "../../discovery/wire/update.ts";
 import {
-  DiscoveryServiceClient,
+  DiscoveryServiceService,
   WatcherRole,
   type WatchRequest,
   type WatchResponse,
@@ -29,10 +29,17 @@ import type { AgentHello, WatchListener, WatchSource, WatchStream } from "../wat
 /** The heartbeat interval if the server specifies none. Matches the server's default. */
 const DEFAULT_HEARTBEAT_MS = 10_000;
 
-/** @param access the credentials; read for each stream, so that certificates and tokens can change */
-export function grpcWatchSource(access: ChannelAccess = PLAIN_ACCESS): WatchSource {
+/**
+ * @param access the credentials; read for each stream, so that certificates and tokens can change
+ * @param path the gRPC method that serves the Watch protocol
+ */
+export function grpcWatchSource(
+  access: ChannelAccess = PLAIN_ACCESS,
+  path: string = DiscoveryServiceService.watch.path,
+): WatchSource {
   return {
-    open: (destination, hello, listener) => openWatch(access, destination, hello, listener),
+    open: (destination, hello, listener) =>
+      openWatch({ access, path }, destination, hello, listener),
   };
 }
 
@@ -49,7 +56,7 @@ const NOT_OPEN: WatchStream = {
 };
 
 function openWatch(
-  access: ChannelAccess,
+  { access, path }: { readonly access: ChannelAccess; readonly path: string },
   destination: Destination,
   hello: AgentHello,
   listener: WatchListener,
@@ -59,8 +66,14 @@ function openWatch(
     listener.end(setup);
     return NOT_OPEN;
   }
-  const client = new DiscoveryServiceClient(setup.target, setup.sockets, setup.channel);
-  const call = client.watch(setup.metadata);
+  const client = new Client(setup.target, setup.sockets, setup.channel);
+  const { requestSerialize, responseDeserialize } = DiscoveryServiceService.watch;
+  const call = client.makeBidiStreamRequest(
+    path,
+    requestSerialize,
+    responseDeserialize,
+    setup.metadata,
+  );
   const stream = new StreamClient<WatchRequest>(call, client, setup, (end) => listener.end(end));
   call.on("data", (response: WatchResponse) => {
     if (!stream.isOver) receive(response, listener, stream);

@@ -120,5 +120,6 @@ const UNCHECKED: ClientCertificate = { ca: undefined, cert: undefined, key: unde
 export function trustFromWire(trust: MeshTrust | undefined): MemberTrust {
   if (trust === undefined) throw new MeshError("PROTOCOL_VIOLATION", "the response has no trust");
   const mode: SecurityMode = trust.mode === "permissive" ? "permissive" : "strict";
-  return { ...trust, version: Number(trust.version), mode };
+  const { regions, ...own } = trust;
+  return { ...own, version: Number(trust.version), mode, ...(regions.length > 0 && { regions }) };
 }

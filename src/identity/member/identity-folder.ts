@@ -42,6 +42,17 @@ const schema: z.ZodType<SavedIdentity> = z.object({
     pin: z.string(),
     generation: z.number(),
     receipt: z.string().optional(),
+    regions: z
+      .array(
+        z.object({
+          name: z.string(),
+          trustDomain: z.string(),
+          roots: z.string(),
+          revoked: z.array(z.string()),
+          relay: z.string().optional(),
+        }),
+      )
+      .optional(),
   }),
   replicas: z.array(z.string()),
   joinedAt: z.array(z.string()).optional(),

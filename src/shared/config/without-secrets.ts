@@ -7,7 +7,7 @@ const URL_USER = /(:\/\/).*@/g;
 const URL_SECRET = /([?&][^\s=&"']*(?:passw|secret|token|key)[^\s=&"']*=)[^\s&"']+/gi;
 
 /** Matches a Weir token. The captured prefix, which includes the token's id, is not secret. */
-const OWN_TOKEN = /(weir-(?:join|bearer)-\d+\.\w+\.)\S+/g;
+const OWN_TOKEN = /(weir-(?:join|bearer|region)-\d+\.\w+\.)\S+/g;
 
 /** Keys that probably hold a secret. Settings that end in `File` hold a path, and do not match. */
 const SECRET_NAME = /(?:passw(?:or)?d|secret|token|credentials?|api.?key)$/i;

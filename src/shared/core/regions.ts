@@ -21,6 +21,9 @@ export const REGIONS_CAPABILITY = "regions";
 /** Marks an instance whose agent or library admits and drains callers from other regions. */
 export const REGIONS_MARK = { key: "weir-regions", value: "1" } as const;
 
+/** The TLS server name of connections between control planes. Such a connection serves only `RegionLinkService`. */
+export const REGION_LINK_NAME = "region-link.weir";
+
 const SEPARATOR = "--";
 
 export function isRegionName(text: string): boolean {

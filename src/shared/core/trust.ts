@@ -64,7 +64,9 @@ export interface MemberTrust extends ClusterTrust {
 export function mergeTrust(former: MemberTrust, sent: MemberTrust, asked = former): MemberTrust {
   if (asked.receipt !== former.receipt) return former;
   const isReceipt = sent.version === former.version && !former.receipt && Boolean(sent.receipt);
-  if (sent.version <= former.version && !isReceipt) return former;
+  // An earlier release saved this version without its regions.
+  const addsRegions = sent.version === former.version && !former.regions && Boolean(sent.regions);
+  if (sent.version <= former.version && !isReceipt && !addsRegions) return former;
   // Replicas of earlier releases send no receipt.
   return { ...sent, receipt: sent.receipt || former.receipt };
 }

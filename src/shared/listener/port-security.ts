@@ -1,4 +1,5 @@
 import { createSecureContext, type SecureContext, type TlsOptions } from "node:tls";
+import { REGION_LINK_NAME } from "../core/regions.ts";
 import { CONTROL_PLANE_NAME } from "../core/trust.ts";
 import type { ServerCertificate, ServerCertificates } from "../tls/certificates.ts";
 import type { ListenOptions } from "./listen.ts";
@@ -24,7 +25,7 @@ export function portTlsOptions({ certificates, mesh }: ListenerSecurity): PortSe
 function byName(certificates: ServerCertificates): NonNullable<TlsOptions["SNICallback"]> {
   let made: { readonly of: ServerCertificate; readonly context: SecureContext } | undefined;
   return (name, use) => {
-    if (name !== CONTROL_PLANE_NAME) return use(null, undefined);
+    if (name !== CONTROL_PLANE_NAME && name !== REGION_LINK_NAME) return use(null, undefined);
     const of = certificates.current();
     if (made?.of !== of)
       made = { of, context: createSecureContext(serverTlsOptions(certificates)) };

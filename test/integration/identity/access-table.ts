@@ -99,6 +99,8 @@ export const IDENTITY_METHOD_RIGHTS: Record<string, AccessRequirement> = {
   "weir.v1.IdentityService/Revoke": "identity",
   "weir.v1.IdentityService/Rotate": "identity",
   "weir.v1.IdentityService/SetMode": "identity",
+  "weir.v1.RegionService/InviteRegion": "identity",
+  "weir.v1.RegionService/JoinRegion": "identity",
   "grpc.health.v1.Health/Check": "open",
 };
 
@@ -136,8 +138,11 @@ export const XDS_SAMPLE_REQUESTS: readonly (readonly [string, object[]])[] = [
   ],
 ];
 
-/** Matches the health and reflection methods, which need no right: they only describe the server and its status. */
-export const UNGUARDED_METHODS = /^grpc\.(health|reflection)\./;
+/**
+ * Matches the methods to which no right applies. Health and reflection only describe the server and its status.
+ * The calls of other regions carry their own credentials, which regions/joining.test.ts checks.
+ */
+export const UNGUARDED_METHODS = /^grpc\.(health|reflection)\.|^weir\.v1\.RegionLinkService\//;
 
 export const ADMIN_PAGE_RIGHTS: Record<string, PermissionVerb | "open"> = {
   "/healthz": "open",

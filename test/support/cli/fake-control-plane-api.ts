@@ -51,6 +51,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
       unknownNames: [],
     }),
   };
+  readonly regions = {} as ControlPlaneApi["regions"];
   readonly backups = {} as ControlPlaneApi["backups"];
   readonly gateways = {} as ControlPlaneApi["gateways"];
   readonly registrations: Registration[] = [];

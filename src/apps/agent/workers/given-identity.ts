@@ -26,9 +26,13 @@ export class WorkerIdentity implements MeshIdentity {
   /** Replaces the credentials. Unchanged parts keep their object identity. */
   replace({ svids, trust }: WorkerCredentials): void {
     const former = this.#credentials;
+    // An upgraded agent receives its regions without a new version.
+    const isSameTrust =
+      trust.version === former.trust.version &&
+      trust.regions?.length === former.trust.regions?.length;
     this.#credentials = {
       svids: svids[0].cert === former.svids[0].cert ? former.svids : svids,
-      trust: trust.version === former.trust.version ? former.trust : trust,
+      trust: isSameTrust ? former.trust : trust,
     };
     for (const listener of this.#listeners) listener();
   }

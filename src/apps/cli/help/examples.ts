@@ -320,6 +320,36 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
       'weir join "$TOKEN" --identity .weir/staging',
     ],
   ],
+  "weir region": [
+    [
+      "In the region us, invite the region eu",
+      "weir region invite eu --export orders --failover orders",
+    ],
+    [
+      "In the region eu, accept the invitation",
+      'weir region join us "$TOKEN" --export orders --failover orders',
+    ],
+  ],
+  "weir region invite": [
+    [
+      'Let "orders" fail over in both directions',
+      "weir region invite eu --export orders --failover orders",
+    ],
+    [
+      "Export a namespace through this cluster's relay",
+      'weir region invite eu --export "shop/*" --relay relay.us.example.com:15443',
+    ],
+  ],
+  "weir region join": [
+    [
+      'Let "orders" fail over in both directions',
+      'weir region join us "$TOKEN" --export orders --failover orders',
+    ],
+    [
+      "Only import services, through a load balancer",
+      'weir region join us "$TOKEN" --address cp.us.example.com:7400',
+    ],
+  ],
   "weir holders": [
     ["List all issued credentials, for example to find an ID to revoke", "weir holders"],
   ],

@@ -34,6 +34,8 @@ export function guardResources(
     const known = resources.kinds.find((one) => one.name.toLowerCase() === name.kind.toLowerCase());
     const action = `${change} ${known?.name ?? "an unknown kind"} ${name.namespace}/${name.name}`;
     if (known === RIGHTS) guard.allowAll(caller, change ? "identity" : "inspect", "", action);
+    else if (known?.needsIdentityPermission && change)
+      guard.allowAll(caller, "identity", "", action);
     else if (known?.scope === "mesh") guard.allowAll(caller, verb, "", action);
     else if (known?.scope === "namespace") guard.allowAll(caller, verb, name.namespace, action);
     else guard.allow(caller, verb, serviceKey(name.namespace, name.name), action, known?.name);

@@ -1,13 +1,19 @@
 import { z } from "zod";
 import { parseHostPort } from "../../../shared/core/host-port.ts";
-import { isServicePattern } from "../../../shared/core/regions.ts";
+import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
+import {
+  isRegionName,
+  isServicePattern,
+  MAX_REGION_NAME_LENGTH,
+  MAX_REGIONS,
+} from "../../../shared/core/regions.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 import { REGION_KIND, type RegionSpec } from "./core/region-spec.ts";
 
 /** Each service is compared with every pattern, and `callers` is copied into the record of each exported service. */
 const MAX_PATTERNS = 256;
 
-const MAX_ADDRESSES = 16;
+export const MAX_ADDRESSES = 16;
 
 export const servicePatterns = z
   .array(
@@ -17,7 +23,7 @@ export const servicePatterns = z
   )
   .max(MAX_PATTERNS, { error: `has more than the limit of ${MAX_PATTERNS} entries` });
 
-const address = z
+export const regionAddress = z
   .string()
   .max(300)
   .refine((text) => (parseHostPort(text)?.port ?? 0) > 0, { error: "is not HOST:PORT" });
@@ -37,14 +43,14 @@ const schema = z.strictObject({
     description: "Requests fail over to regions with lower numbers first. Default: 1.",
   }),
   addresses: z
-    .array(address)
+    .array(regionAddress)
     .max(MAX_ADDRESSES, { error: `has more than the limit of ${MAX_ADDRESSES} addresses` })
     .optional()
     .meta({
       description:
-        "The addresses of the region's control plane or relay. Without addresses, nothing is imported.",
+        "The addresses of the region's control plane or relay. Default: the addresses that the region announces. With an empty list, nothing is imported.",
     }),
-  relay: address.optional().meta({
+  relay: regionAddress.optional().meta({
     description:
       "The address at which the region reaches this cluster's relay. Default: the region connects directly.",
   }),
@@ -57,4 +63,12 @@ export const REGION: ResourceKind<RegionSpec> = {
   isForAgents: false,
   scope: "mesh",
   capability: "regions",
+  needsIdentityPermission: true,
+  maxCount: MAX_REGIONS,
+  whyInvalidName({ namespace, name }) {
+    if (namespace !== DEFAULT_NAMESPACE)
+      return "a Region applies to the whole cluster; leave out the namespace";
+    if (isRegionName(name)) return undefined;
+    return `a region's name has 1 to ${MAX_REGION_NAME_LENGTH} lowercase letters, digits and single hyphens, such as eu-west`;
+  },
 };

@@ -19,6 +19,12 @@ export interface ResourceKind<Spec = unknown> {
    * `namespace`: a resource is named after its namespace, and a change requires the right for the whole namespace.
    */
   readonly scope?: "service" | "namespace" | "mesh" | "internal";
+  /** Whether a change requires the `identity` permission instead of `policy`. Only for the scope `mesh`. */
+  readonly needsIdentityPermission?: boolean;
+  /** The maximum number of resources of this kind. */
+  readonly maxCount?: number;
+  /** Returns why a resource of this kind cannot have this name. */
+  whyInvalidName?(name: { readonly namespace: string; readonly name: string }): string | undefined;
   /** The capability that all replicas need to store this kind, and agents to apply it. Default: `resources`. */
   readonly capability?: ReplicaCapability;
   /** Overrides `capability` for a spec with fields that a later release added. @param spec valid JSON of the kind */

@@ -88,13 +88,8 @@ export class Resources {
       const kind = this.kindOf(one.kind, `${place}: kind`);
       const key = keyOfName({ ...one, kind: kind.name });
       const spec = checkSpec(kind, one.spec);
-      // Without this rule, a file that omits `namespace` would silently apply to the default namespace.
-      if (kind.scope === "namespace" && one.name !== one.namespace)
-        found = addViolation(
-          found,
-          `${place}: name`,
-          `a ${kind.name} is named after its namespace, which is ${one.namespace} here; set name and namespace to the same value`,
-        );
+      const whyInvalid = whyInvalidName(kind, one);
+      if (whyInvalid !== undefined) found = addViolation(found, `${place}: name`, whyInvalid);
       if (changes.has(key))
         found = addViolation(found, place, `${describeResourceKey(key)} is given twice`);
       if (typeof spec === "string") changes.set(key, { key, spec, etag: one.etag });
@@ -248,6 +243,15 @@ export class Resources {
       after.count += Number(change.spec !== undefined) - Number(present !== undefined);
       after.bytes += utf8Length(change.spec ?? "") - utf8Length(present?.spec ?? "");
     }
+    this.#checkLimits(changes, after);
+  }
+
+  #checkLimits(
+    changes: readonly Change[],
+    after: { readonly count: number; readonly bytes: number },
+  ): void {
+    const { history } = this.store;
+    for (const kind of this.kinds) this.#checkCount(kind, changes);
     if (after.count > Math.max(MAX_RESOURCES, history.usage.count)) {
       throw limitReached(`${after.count} resources are more than the limit of ${MAX_RESOURCES}`);
     }
@@ -255,6 +259,19 @@ export class Resources {
       const limit = `${MAX_TOTAL_SPEC_BYTES / 2 ** 20} MiB`;
       throw limitReached(`${after.bytes} bytes of resources are more than the limit of ${limit}`);
     }
+  }
+
+  #checkCount({ name, maxCount }: ResourceKind, changes: readonly Change[]): void {
+    if (maxCount === undefined) return;
+    const { history } = this.store;
+    const isOfKind = ({ key }: Pick<Change, "key">): boolean => splitResourceKey(key).kind === name;
+    const added = changes.filter(
+      (one) => isOfKind(one) && one.spec !== undefined && history.get(one.key) === undefined,
+    );
+    if (added.length === 0) return;
+    const count = added.length + history.list().filter(isOfKind).length;
+    if (count > maxCount)
+      throw limitReached(`${count} ${name} resources are more than the limit of ${maxCount}`);
   }
 
   #checkConflicts({ key, spec: json }: Change): void {
@@ -308,6 +325,13 @@ function validateSpecValue(kind: ResourceKind, value: unknown): string | undefin
   const spec = value === undefined ? undefined : checkSpec(kind, JSON.stringify(value));
   if (typeof spec === "object") throw invalidArgument(spec);
   return spec;
+}
+
+function whyInvalidName(kind: ResourceKind, resource: SubmittedResource): string | undefined {
+  // Without this rule, a file that omits `namespace` would silently apply to the default namespace.
+  if (kind.scope === "namespace" && resource.name !== resource.namespace)
+    return `a ${kind.name} is named after its namespace, which is ${resource.namespace} here; set name and namespace to the same value`;
+  return kind.whyInvalidName?.(resource);
 }
 
 function notFound(message: string): never {

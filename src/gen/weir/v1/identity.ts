@@ -62,6 +62,22 @@ export interface MeshTrust {
    * can recover newer revocations.
    */
   receipt: string;
+  /** The other regions that have joined. Their roots never authenticate a member of this cluster. */
+  regions: ForeignTrust[];
+}
+
+/** The data that verifies the services of another region. */
+export interface ForeignTrust {
+  /** The name of the region in this cluster. */
+  name: string;
+  /** The host part of the region's SPIFFE IDs. */
+  trustDomain: string;
+  /** The region's trusted root certificates. */
+  roots: string;
+  /** The IDs of the region's revoked certificate holders and tokens. */
+  revoked: string[];
+  /** The `HOST:PORT` of the region's relay. Absent if the region's instances are reached directly. */
+  relay?: string | undefined;
 }
 
 /** The request of IdentityService.GetRoots. */
@@ -499,7 +515,17 @@ export const RootLink: MessageFns<RootLink> = {
 };
 
 function createBaseMeshTrust(): MeshTrust {
-  return { trustDomain: "", version: 0n, roots: "", mode: "", revoked: [], pin: "", generation: 0, receipt: "" };
+  return {
+    trustDomain: "",
+    version: 0n,
+    roots: "",
+    mode: "",
+    revoked: [],
+    pin: "",
+    generation: 0,
+    receipt: "",
+    regions: [],
+  };
 }
 
 export const MeshTrust: MessageFns<MeshTrust> = {
@@ -530,6 +556,9 @@ export const MeshTrust: MessageFns<MeshTrust> = {
     }
     if (message.receipt !== "") {
       writer.uint32(66).string(message.receipt);
+    }
+    for (const v of message.regions) {
+      ForeignTrust.encode(v!, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -609,6 +638,104 @@ export const MeshTrust: MessageFns<MeshTrust> = {
             }
 
             message.receipt = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.regions.push(ForeignTrust.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseForeignTrust(): ForeignTrust {
+  return { name: "", trustDomain: "", roots: "", revoked: [], relay: undefined };
+}
+
+export const ForeignTrust: MessageFns<ForeignTrust> = {
+  encode(message: ForeignTrust, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.trustDomain !== "") {
+      writer.uint32(18).string(message.trustDomain);
+    }
+    if (message.roots !== "") {
+      writer.uint32(26).string(message.roots);
+    }
+    for (const v of message.revoked) {
+      writer.uint32(34).string(v!);
+    }
+    if (message.relay !== undefined) {
+      writer.uint32(42).string(message.relay);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ForeignTrust {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseForeignTrust();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.trustDomain = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.roots = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.revoked.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.relay = reader.string();
             continue;
           }
         }

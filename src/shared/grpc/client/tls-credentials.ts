@@ -1,4 +1,4 @@
-import { connect, createSecureContext, type SecureContext } from "node:tls";
+import { type ConnectionOptions, connect, createSecureContext, type SecureContext } from "node:tls";
 import { CallCredentials, ChannelCredentials, type experimental } from "@grpc/grpc-js";
 import { hostOf } from "../../core/host-port.ts";
 import { clientTlsOptions, tlsServerNameOptions } from "../../listener/tls-options.ts";
@@ -13,6 +13,7 @@ type CreateArguments = Parameters<ChannelCredentials["_createSecureConnector"]>;
 export class TlsCredentials extends ChannelCredentials {
   readonly #certificate: () => ClientCertificate;
   readonly #isChecked: boolean;
+  readonly #checkName: ConnectionOptions["checkServerIdentity"];
   #made: { readonly of: ClientCertificate; readonly context: SecureContext } | undefined;
   readonly #serverName: string | undefined;
 
@@ -20,13 +21,16 @@ export class TlsCredentials extends ChannelCredentials {
    * @param certificate called for each connection, because a channel outlives its certificates
    * @param serverName the name in the server's certificate, if it differs from the address
    * @param isChecked whether to verify the certificate; false only if the caller checks a pin or signature instead
+   * @param checkName replaces the check that the certificate contains `serverName`
    */
   constructor(
     certificate: () => ClientCertificate,
     serverName: string | undefined,
     isChecked = true,
+    checkName?: ConnectionOptions["checkServerIdentity"],
   ) {
     super();
+    this.#checkName = checkName;
     this.#serverName = serverName;
     this.#certificate = certificate;
     this.#isChecked = isChecked;
@@ -59,6 +63,7 @@ export class TlsCredentials extends ChannelCredentials {
       rejectUnauthorized: this.#isChecked,
       ALPNProtocols: ["h2"],
       ...tlsServerNameOptions(this.#serverName ?? hostOf(name)),
+      ...(this.#checkName && { checkServerIdentity: this.#checkName }),
     };
     return {
       connect: (socket) =>

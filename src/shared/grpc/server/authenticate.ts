@@ -1,4 +1,5 @@
 import type { Http2Session } from "node:http2";
+import type { TLSSocket } from "node:tls";
 import {
   type Metadata,
   ServerInterceptingCall,
@@ -6,6 +7,7 @@ import {
   type ServerInterceptor,
 } from "@grpc/grpc-js";
 import { MeshError } from "../../core/mesh-error.ts";
+import { REGION_LINK_NAME } from "../../core/regions.ts";
 import {
   ANONYMOUS,
   Authenticator,
@@ -29,6 +31,9 @@ const PROBES = "/grpc.health.v1.Health/";
 /** Methods that need no authentication: the request carries its own credential, or the response is public anyway. */
 const ENROLMENT =
   /^\/weir\.v1\.(IdentityService\/(GetRoots|Join|RenewCertificates)|PeerService\/CheckPeer)$/;
+
+/** The methods for other regions, whose handlers verify the calling region's credential. */
+const REGION_LINK = "/weir.v1.RegionLinkService/";
 
 /** The authentication state of each call, by its metadata. Empty on a port without client certificates and tokens. */
 const grants = new WeakMap<Metadata, RevocableActivity>();
@@ -87,7 +92,8 @@ export function authInterceptors(
         start: (next) =>
           next({
             onReceiveMetadata(metadata, pass) {
-              const identity = identify(path, metadata, call);
+              const identity =
+                (mesh && identifyRegionCall(path, call)) ?? identify(path, metadata, call);
               if (identity instanceof MeshError) return refuse(identity);
               grant = authenticator.hold(identity, () => refuse(revoked(identity)));
               grants.set(metadata, grant);
@@ -109,6 +115,22 @@ export function authInterceptors(
       });
     },
   ];
+}
+
+/** @returns `undefined` if neither the method nor the connection belongs to another region */
+function identifyRegionCall(
+  path: string,
+  call: ServerInterceptingCallInterface,
+): CallerIdentity | MeshError | undefined {
+  if (path.startsWith(REGION_LINK)) return ANONYMOUS;
+  if (!isRegionLink(call)) return undefined;
+  return unauthenticated(`the server name ${REGION_LINK_NAME} is only for calls between regions`);
+}
+
+/** A relay forwards such connections from outside the cluster, so their source address proves nothing. */
+function isRegionLink(call: ServerInterceptingCallInterface): boolean {
+  const name = (sessionOf(call)?.socket as TLSSocket | undefined)?.servername;
+  return typeof name === "string" && name.toLowerCase() === REGION_LINK_NAME;
 }
 
 function sessionOf(call: ServerInterceptingCallInterface): Http2Session | undefined {

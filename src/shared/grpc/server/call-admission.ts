@@ -7,7 +7,7 @@ import { SuspendedConnections } from "./suspended-connections.ts";
 import { http2StreamOf } from "./unread-answers.ts";
 
 /** Calls that bypass the queue. Delaying them would let leases and certificates expire, or hide the overload. */
-const URGENT = /^\/grpc\.health\.|\/(Renew|RenewCertificates|CheckPeer|GetStatus)$/;
+const URGENT = /^\/grpc\.health\.|\/(Renew|RenewCertificates|CheckPeer|ExchangeTrust|GetStatus)$/;
 
 const OVERLOADED = new MeshError(
   "OVERLOADED",

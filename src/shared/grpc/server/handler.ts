@@ -46,6 +46,8 @@ export interface CallContext {
   peerEnd(): PeerEnd;
   /** Makes the caller open a new connection for its next calls. Open calls continue. */
   goAway(): void;
+  /** Returns the first value of a request header, or `""` if the header is missing. */
+  header(name: string): string;
 }
 
 type AnyCall =
@@ -97,6 +99,10 @@ class Context implements CallContext {
 
   goAway(): void {
     http2StreamOf(this.#call)?.session?.close();
+  }
+
+  header(name: string): string {
+    return String(this.#call.metadata.get(name)[0] ?? "");
   }
 
   #watch(): AbortSignal {

@@ -3,6 +3,7 @@ import type { IdentityRole } from "../../../../shared/core/spiffe-id.ts";
 import {
   isRevoked,
   type MemberTrust,
+  type RegionTrust,
   type RootCertificateLink,
   type SecurityMode,
 } from "../../../../shared/core/trust.ts";
@@ -81,6 +82,30 @@ export interface TokenRecord {
   readonly createdBy: string;
   /** The chain of holders that led to this token, ending with the holder that created it. */
   readonly makers?: readonly string[];
+  /** Set if the token invites another region. Such a token grants no identity. */
+  readonly invitation?: { readonly region: string; readonly ownAddresses: readonly string[] };
+}
+
+/** The trust data of another region. `../../regions/trust` maintains it. */
+export interface JoinedRegion extends RegionTrust {
+  /** The id of the invitation, by which both regions know their link. */
+  readonly id: string;
+  readonly clusterId: string;
+  /**
+   * Only `joined` regions are trusted. `claimed`: the region has shown its invitation, but may not have stored the join.
+   * `oversized`: its revocations do not fit in the CA state. `compromised`: either side has withdrawn its root.
+   */
+  readonly state: "claimed" | "joined" | "oversized" | "compromised";
+  /** The pin and the public key of the region's active root. */
+  readonly pin: string;
+  readonly publicKey: string;
+  /** The region's own counters, which order the changes of its trust data and of its relay. */
+  readonly version: number;
+  readonly relayVersion: number;
+  /** This cluster's addresses at the time of the join, for replicas that advertise none. */
+  readonly ownAddresses: readonly string[];
+  /** The id of the request that stored the join, so that a retry succeeds. */
+  readonly requestId?: string;
 }
 
 /** The record of a machine that has joined the cluster. */
@@ -152,6 +177,7 @@ export interface Authority {
   /** The number of holder records dropped because of the size limit. */
   readonly unlistedCount?: number;
   readonly nats?: OwnNatsState;
+  readonly regions?: readonly JoinedRegion[];
   /** When the cluster was last rebuilt from one replica. Each rebuild increases the value, even if the clock is behind. */
   readonly recoveredAtMs?: number;
 }
@@ -172,7 +198,38 @@ export function trustOf(authority: Authority): MemberTrust {
   const { trustDomain, trustVersion: version, mode, generation } = authority;
   const roots = [...new Set(trustedRoots(authority).map(({ anchor }) => anchor))].join("");
   const revoked = authority.revoked.map(({ name }) => name);
-  return { trustDomain, version, roots, mode, revoked, generation, pin: activeRoot(authority).pin };
+  const own = {
+    trustDomain,
+    version,
+    roots,
+    mode,
+    revoked,
+    generation,
+    pin: activeRoot(authority).pin,
+  };
+  const regions = (authority.regions ?? [])
+    .filter(({ state }) => state === "joined")
+    .map(regionTrustOf);
+  return regions.length === 0 ? own : { ...own, regions };
+}
+
+function regionTrustOf({ name, trustDomain, roots, revoked, relay }: JoinedRegion): RegionTrust {
+  return { name, trustDomain, roots, revoked, relay };
+}
+
+/** The name under which `deleted` records a disconnected region, so that a restore does not reconnect it. */
+export function regionDeletionName({ id }: Pick<JoinedRegion, "id">): string {
+  return `region-${id}`;
+}
+
+export function withoutRegions(
+  authority: Authority,
+  isRemoved: (region: JoinedRegion) => boolean,
+): Authority {
+  const { regions } = authority;
+  return regions?.some(isRemoved)
+    ? { ...authority, regions: regions.filter((one) => !isRemoved(one)) }
+    : authority;
 }
 
 export function issuingRoot(authority: Authority, nowMs: number): CaRoot {
@@ -262,7 +319,7 @@ export function withNameRevoked(authority: Authority, name: string, nowMs: numbe
     lastLeafExpiryMs(authority, deadlineBaseTimeMs(authority, nowMs)) + RENEWAL_GRACE_MS + DAY_MS;
   const tokens = authority.tokens.filter(({ id }) => id !== name);
   return {
-    ...authority,
+    ...withoutRegions(authority, ({ id }) => id === name),
     replicas,
     tokens,
     revoked: [...others.filter((one) => one !== over), { name, untilMs }],

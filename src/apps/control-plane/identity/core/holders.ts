@@ -2,7 +2,7 @@ import { isRevoked } from "../../../../shared/core/trust.ts";
 import { type Authority, type Holder, trustOf } from "./authority.ts";
 
 /** JSON size limits for the holder records (about 450 records) and for the state, which must fit in one resource. */
-const MAX_CHARACTERS = { holders: 96 * 1024, state: 200 * 1024 };
+export const MAX_CHARACTERS = { holders: 96 * 1024, state: 200 * 1024 };
 
 /** The maximum length of a token's creator chain. A longer chain keeps its start and its last creator. */
 const MAX_MAKERS = 8;

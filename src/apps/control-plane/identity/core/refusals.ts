@@ -1,5 +1,10 @@
 import { isRevoked } from "../../../../shared/core/trust.ts";
-import type { Authority, BlockedName } from "./authority.ts";
+import {
+  type Authority,
+  type BlockedName,
+  regionDeletionName,
+  withoutRegions,
+} from "./authority.ts";
 
 /** The maximum number of deleted tokens on record. Beyond it, the earliest to expire are dropped. */
 const MAX_DELETED = 200;
@@ -32,7 +37,10 @@ export function withTokensDeleted(authority: Authority, ended: readonly BlockedN
     .sort((a, b) => b.untilMs - a.untilMs || (a.name < b.name ? -1 : 1))
     .slice(0, MAX_DELETED);
   const tokens = authority.tokens.filter(({ id }) => !ended.some(({ name }) => name === id));
-  return { ...authority, tokens, deleted };
+  const rest = withoutRegions(authority, (one) =>
+    ended.some(({ name }) => name === regionDeletionName(one)),
+  );
+  return { ...rest, tokens, deleted };
 }
 
 /** Merges another state's unexpired revocations and restrictions. @returns `authority` itself if nothing is new */
@@ -52,7 +60,9 @@ export function mergeRevocationState(authority: Authority, other: RevocationStat
   // When the deletion list is full, record a deletion only if the token exists again after a restore.
   const deleted = missing(other.deleted, authority.deleted).filter(
     ({ name }) =>
-      (next.deleted?.length ?? 0) < MAX_DELETED || next.tokens.some(({ id }) => id === name),
+      (next.deleted?.length ?? 0) < MAX_DELETED ||
+      next.tokens.some(({ id }) => id === name) ||
+      next.regions?.some((one) => regionDeletionName(one) === name),
   );
   if (deleted.length > 0) next = withTokensDeleted(next, deleted);
   if (other.strictSinceMs > (authority.strictSinceMs ?? 0))
@@ -75,7 +85,7 @@ function withLostRevocations(authority: Authority, lost: readonly BlockedName[])
   const names = { revoked: lost.map(({ name }) => name) };
   const replicas = authority.replicas.filter(({ holder }) => !isRevoked(names, holder));
   return {
-    ...authority,
+    ...withoutRegions(authority, ({ id }) => names.revoked.includes(id)),
     revoked: [...authority.revoked, ...lost],
     tokens: authority.tokens.filter(({ id }) => !names.revoked.includes(id)),
     // Never remove all replicas, because the root's key would be lost.

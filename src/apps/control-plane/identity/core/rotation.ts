@@ -9,6 +9,7 @@ import {
   retireRoot,
   trustedRoots,
 } from "./authority.ts";
+import { distrustRegion } from "./joined-regions.ts";
 
 /** How long a replica may keep using the previous CA state, because an update reaches it late. */
 const LATE_MS = 60_000;
@@ -72,7 +73,15 @@ export function withNewActiveRoot(
     return { ...one, ...(isCompromised && { state: "dead" }), chain: "", cross: "" };
   });
   const voided = isCompromised && { tokens: [], holders: [], unlistedCount: 0 };
-  return { ...authority, ...voided, roots: [...former, root].slice(-MAX_ROOTS) };
+  // The stolen key can sign a successor too, so other regions must not follow this rotation.
+  const regions =
+    isCompromised && authority.regions?.map((one) => distrustRegion(one, "compromised"));
+  return {
+    ...authority,
+    ...voided,
+    ...(regions && { regions }),
+    roots: [...former, root].slice(-MAX_ROOTS),
+  };
 }
 
 /**

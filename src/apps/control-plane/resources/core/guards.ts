@@ -5,7 +5,13 @@ import type { NewRevision, Revision } from "./revision.ts";
  * Security resources ("guards"): their loss or rollback could admit an unauthorized caller. Each one's change count is
  * appended to `changeId`, because every release signs that field and earlier releases preserve it.
  */
-const GUARD_KINDS: readonly string[] = ["Access", "BackendTls", "NamespaceAccess", "Rights"];
+const GUARD_KINDS: readonly string[] = [
+  "Access",
+  "BackendTls",
+  "NamespaceAccess",
+  "Region",
+  "Rights",
+];
 
 /** Matches the change count at the end of a `changeId`. Request ids never contain `#`. */
 const COUNT = /#(\d{1,12})$/;

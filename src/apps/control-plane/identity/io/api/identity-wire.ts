@@ -14,7 +14,14 @@ import { spiffeIdsOfGrant } from "../../core/tokens.ts";
 import type { ClusterCa } from "../cluster-ca.ts";
 
 export function trustToWire(trust: MemberTrust, receipt = ""): MeshTrust {
-  return { ...trust, version: BigInt(trust.version), revoked: [...trust.revoked], receipt };
+  const regions = (trust.regions ?? []).map((one) => ({ ...one, revoked: [...one.revoked] }));
+  return {
+    ...trust,
+    version: BigInt(trust.version),
+    revoked: [...trust.revoked],
+    receipt,
+    regions,
+  };
 }
 
 export function tokenToWire({
@@ -26,9 +33,13 @@ export function tokenToWire({
   used,
   expiresAtMs,
   createdBy,
+  invitation,
 }: TokenRecord): TokenView {
   const expireTime = new Date(expiresAtMs);
-  return { id, role, names: [...names], bearer: isBearer, uses, used, expireTime, createdBy };
+  const grant = invitation
+    ? { role: "region", names: [invitation.region] }
+    : { role, names: [...names] };
+  return { id, ...grant, bearer: isBearer, uses, used, expireTime, createdBy };
 }
 
 export function authorityToWire({

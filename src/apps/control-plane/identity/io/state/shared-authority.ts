@@ -7,6 +7,7 @@ import { RetriedSave } from "../../../../../shared/timing/retried-save.ts";
 import type { AuthorityStore } from "../../authority-store.ts";
 import { type Authority, activeRoot, type Replica, withNextVersion } from "../../core/authority.ts";
 import { trimHolders } from "../../core/holders.ts";
+import { trimRegions } from "../../core/joined-regions.ts";
 import { compareHistories, lineageOf, supersedes } from "../../core/lineage.ts";
 import {
   mergeRevocationState,
@@ -276,7 +277,7 @@ export class SharedAuthority {
 
   #signed({ authority, secrets }: UnlockedAuthority, former: SignedAuthority): SignedAuthority {
     const passedMs = Math.max(authority.passedMs ?? 0, this.passedMs);
-    const next = trimHolders({ ...authority, passedMs });
+    const next = trimHolders(trimRegions({ ...authority, passedMs }));
     const wallMs = this.#options.clock.wallMs();
     return signAuthorityState(
       withNextVersion(next, former.authority, wallMs, this.#knownTrust),

@@ -1,0 +1,79 @@
+import type { ServerHostState } from "../../../../api/server-host.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../../shared/log/log.ts";
+import type { CleanupStack } from "../../../../shared/process/cleanup-stack.ts";
+import { systemClock } from "../../../../shared/timing/system-clock.ts";
+import type { ClusterCa } from "../../identity/io/cluster-ca.ts";
+import type { Guard } from "../../rights/guard.ts";
+import { importFiles } from "../io/import-files.ts";
+import type { Regions } from "../regions.ts";
+import { GrpcRegionLink } from "./io/grpc-region-link.ts";
+import { RegionJoining } from "./io/joining.ts";
+import { type LinkServerOptions, regionLinkService } from "./io/link-server.ts";
+import { regionService } from "./io/region-server.ts";
+import type { LinkParts } from "./io/trust-poller.ts";
+import { RegionContacts } from "./region-contacts.ts";
+import { TrustExchange } from "./trust-exchange.ts";
+import { RegionTrustStore, type RegionTrustStoreOptions } from "./trust-store.ts";
+
+export interface RegionTrustParts extends Omit<RegionTrustStoreOptions, "ca"> {
+  readonly ca?: ClusterCa | undefined;
+  readonly regions: Regions;
+  readonly guard: Guard;
+  readonly host: ServerHostState;
+}
+
+export interface RegionTrustContext {
+  readonly config: { readonly stateDir?: string | undefined };
+  readonly log: Log;
+  readonly background: CleanupStack;
+  readonly plane: {
+    readonly regions: Regions;
+    readonly features: {
+      readonly open: { readonly regionTrust: { readonly link: LinkParts | undefined } };
+    };
+  };
+}
+
+const UNSECURED =
+  "only secured clusters can connect to other regions, and this replica has no certificate authority; run `weir init --state-dir FOLDER` for one replica and restart it, and start the others with --join";
+
+/** Joins other regions, keeps their trust data current, and authenticates the calls between control planes. */
+export const regionTrust = {
+  open(parts: RegionTrustParts) {
+    const link = linkPartsOf(parts);
+    const secured: LinkServerOptions["secured"] = () => {
+      if (link === undefined) throw new MeshError("INVALID_ARGUMENT", UNSECURED);
+      return link;
+    };
+    const options = { ...parts, secured };
+    return {
+      api: undefined,
+      link,
+      grpc: () => [regionService(options), regionLinkService(options)],
+    };
+  },
+  async run({ config: { stateDir }, log, background, plane }: RegionTrustContext) {
+    const parts = plane.features.open.regionTrust.link;
+    if (parts === undefined || stateDir === undefined) return {};
+    const link = new GrpcRegionLink(parts);
+    background.defer(link.start());
+    background.defer(plane.regions.start({ link, store: importFiles(stateDir, systemClock, log) }));
+    return {};
+  },
+};
+
+function linkPartsOf({
+  ca,
+  resources,
+  clock,
+  host,
+}: RegionTrustParts): ReturnType<LinkServerOptions["secured"]> | undefined {
+  if (ca === undefined) return undefined;
+  const store = new RegionTrustStore({ ca, resources, clock });
+  const contacts = new RegionContacts(clock);
+  const link = { store, contacts, clock, exchange: new TrustExchange(store, contacts, clock) };
+  const listenAddress = (): string =>
+    host.listeners().find(({ name }) => name === "grpc")?.address ?? "";
+  return { ...link, joining: new RegionJoining(link, listenAddress) };
+}

@@ -1,0 +1,30 @@
+import { joinHostPort, parseHostPort } from "../../../../../shared/core/host-port.ts";
+import { isLoopback } from "../../../../../shared/core/loopback.ts";
+import { interfaceAddresses } from "../../../../../shared/network/interface-addresses.ts";
+import { MAX_ADDRESSES, regionAddress } from "../../region-kind.ts";
+
+/**
+ * Chooses the addresses at which another region is most likely to reach this control plane.
+ * @param dialled the addresses that the operator's command has used, which may be loopback addresses
+ */
+export function ownAddressesOf(
+  advertised: readonly string[],
+  dialled: readonly string[],
+  listen: string,
+): string[] {
+  const remote = dialled.filter((one) => regionAddress.safeParse(one).success && !isLoopback(one));
+  const best = [advertised, remote].find(({ length }) => length > 0) ?? boundAddresses(listen);
+  return best.slice(0, MAX_ADDRESSES);
+}
+
+function boundAddresses(listen: string): string[] {
+  const { host, port = 0 } = parseHostPort(listen) ?? {};
+  if (host !== "0.0.0.0" && host !== "::") return [listen];
+  const hosts = interfaceAddresses()
+    .filter(
+      ({ internal, family, scopeid }) =>
+        !internal && (family === "IPv4" || (host === "::" && !scopeid)),
+    )
+    .map(({ address }) => address);
+  return (hosts.length > 0 ? hosts : ["127.0.0.1"]).map((one) => joinHostPort(one, port));
+}

@@ -1,0 +1,97 @@
+/** The changes that regions make to the CA state. Each function returns `authority` itself if nothing changes. */
+import { certificatesIn, publicKeyOf } from "../../../../identity/tls/keys.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import {
+  type Authority,
+  DAY_MS,
+  type JoinedRegion,
+  regionDeletionName,
+  trustOf,
+} from "../../identity/core/authority.ts";
+import { distrustRegion, trimRegions } from "../../identity/core/joined-regions.ts";
+import { withTokensDeleted } from "../../identity/core/refusals.ts";
+import { digestOf, type Statement } from "./statement.ts";
+
+/** For this long, restoring an earlier backup does not reconnect a disconnected region. */
+const REMEMBER_DELETION_MS = 366 * DAY_MS;
+
+type Candidate = Pick<JoinedRegion, "name" | "trustDomain" | "roots">;
+
+/** Certificates identify a region by root and trust domain, so that pair must be unique. @throws MeshError */
+export function checkDistinct(authority: Authority, { name, trustDomain, roots }: Candidate): void {
+  const keysOf = (pem: string): string[] =>
+    certificatesIn(pem).map((one) => publicKeyOf(String(one)));
+  const keys = keysOf(roots);
+  const isSame = (other: Omit<Candidate, "name">): boolean =>
+    other.trustDomain === trustDomain && keysOf(other.roots).some((key) => keys.includes(key));
+  const fix = "give each cluster its own root, or its own `weir init --trust-domain`";
+  if (isSame(trustOf(authority)))
+    throw new MeshError(
+      "INVALID_ARGUMENT",
+      `both clusters have the same root certificate and the trust domain ${trustDomain}; ${fix}`,
+    );
+  const twin = authority.regions?.find((one) => one.name !== name && isSame(one));
+  if (twin !== undefined)
+    throw new MeshError(
+      "INVALID_ARGUMENT",
+      `a cluster with the same root certificate and trust domain has already joined as ${twin.name}; run \`weir delete region ${twin.name}\` first, or ${fix}`,
+    );
+}
+
+/** Adds a region, or replaces the region with the same name. @throws MeshError */
+export function withRegion(authority: Authority, region: JoinedRegion): Authority {
+  checkDistinct(authority, region);
+  const { regions: former = [] } = authority;
+  // A claim needs only the key that verifies the first exchange, which delivers the rest.
+  const stored = region.state === "claimed" ? { ...region, roots: "", revoked: [] } : region;
+  const regions = [...former.filter(({ name }) => name !== region.name), stored].sort((a, b) =>
+    a.name < b.name ? -1 : 1,
+  );
+  const next = trimRegions({ ...authority, regions });
+  const contentOf = (all: readonly JoinedRegion[] = []): string =>
+    all.map((one) => `${one.id} ${one.state} ${digestOf(one)}`).join();
+  return contentOf(next.regions) === contentOf(former) ? authority : next;
+}
+
+/** Applies a statement that was verified against `region`, and completes a claimed join. Older data is ignored. */
+export function withStatement(
+  authority: Authority,
+  region: JoinedRegion,
+  statement: Statement,
+): Authority {
+  if (region.state === "compromised") return authority;
+  if (statement.isCompromised) return withRegion(authority, distrustRegion(region, "compromised"));
+  const { pin, publicKey, version, roots, revoked } = statement;
+  // Replicas can differ at one version, while one of them has recovered revocations that are not stored yet.
+  const isCurrent = version === region.version && revoked.length >= region.revoked.length;
+  if (pin === region.pin && version <= region.version && !isCurrent) return authority;
+  const { relay, relayVersion } = statement.relayVersion > region.relayVersion ? statement : region;
+  const next = withRegion(authority, {
+    ...region,
+    state: "joined",
+    pin,
+    publicKey,
+    version,
+    roots,
+    revoked,
+    relay,
+    relayVersion,
+  });
+  if (region.state !== "claimed") return next;
+  return {
+    ...next,
+    tokens: next.tokens.map((one) => (one.id === region.id ? { ...one, used: 1 } : one)),
+  };
+}
+
+/** Removes the trust data and the unused invitations of a region. */
+export function withoutRegion(authority: Authority, name: string, wallMs: number): Authority {
+  const regions = (authority.regions ?? [])
+    .filter((one) => one.name === name)
+    .map((one) => ({ name: regionDeletionName(one), untilMs: wallMs + REMEMBER_DELETION_MS }));
+  const invitations = authority.tokens
+    .filter(({ invitation, used }) => invitation?.region === name && used === 0)
+    .map(({ id, expiresAtMs }) => ({ name: id, untilMs: expiresAtMs }));
+  const ended = [...regions, ...invitations];
+  return ended.length === 0 ? authority : withTokensDeleted(authority, ended);
+}

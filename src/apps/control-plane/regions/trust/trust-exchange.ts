@@ -1,0 +1,86 @@
+import type { ExchangeTrustResponse, TrustOffer } from "../../../../gen/weir/v1/region_link.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import type { JoinedRegion } from "../../identity/core/authority.ts";
+import { linkIdOf, verifyCredential } from "./credential.ts";
+import type { RegionContacts } from "./region-contacts.ts";
+import { digestOf, signStatement, verifyStatement } from "./statement.ts";
+import { withStatement } from "./transitions.ts";
+import type { RegionTrustStore } from "./trust-store.ts";
+
+/** A response does not wait longer for the store, because the caller needs this region's revocations in any case. */
+const STORE_PATIENCE_MS = 1_000;
+
+/** Creates and applies trust offers. Each call carries an offer in both directions, so only one region needs to dial. */
+export class TrustExchange {
+  readonly #store: RegionTrustStore;
+  readonly #contacts: RegionContacts;
+  readonly #clock: Clock;
+
+  constructor(store: RegionTrustStore, contacts: RegionContacts, clock: Clock) {
+    this.#store = store;
+    this.#contacts = contacts;
+    this.#clock = clock;
+  }
+
+  /** @param digestThere the digest that the region last reported; `""` if unknown */
+  offerFor(region: JoinedRegion, digestThere: string): TrustOffer {
+    const { ca } = this.#store;
+    const { id, name, state, ownAddresses } = region;
+    const { relay, export: exported = [] } = this.#store.specOf(name) ?? {};
+    const terms = {
+      id,
+      relay,
+      relayVersion: this.#store.specChangedAtMs(name),
+      isCompromised: state === "compromised",
+    };
+    const isKnown =
+      !terms.isCompromised && digestThere === digestOf({ ...ca.members.trust, relay });
+    const direct = ca.addresses.length > ownAddresses.length ? ca.addresses : ownAddresses;
+    const addresses = relay === undefined ? [...direct] : [relay];
+    return {
+      statement: isKnown ? "" : signStatement(ca.shared.current, terms),
+      knownDigest: digestOf(region),
+      // A region that exports nothing may be behind NAT, and need not be dialled.
+      addresses: exported.length > 0 ? addresses : [],
+    };
+  }
+
+  /** Handles another region's call. @throws MeshError */
+  async answer(credential: string, offer: TrustOffer | undefined): Promise<ExchangeTrustResponse> {
+    const store = this.#store;
+    const region = store.linked(linkIdOf(credential));
+    if (offer === undefined) throw new MeshError("INVALID_ARGUMENT", "the request has no offer");
+    // After a rotation, only the statement proves the key that has signed the credential.
+    const sender = offer.statement === "" ? region : verifyStatement(offer.statement, region);
+    verifyCredential(credential, sender, store.authority.id, this.#clock.wallMs());
+    const patience = Promise.withResolvers<void>();
+    const cancel = this.#clock.after(STORE_PATIENCE_MS, patience.resolve);
+    await Promise.race([this.receive(region, offer), patience.promise]).finally(cancel);
+    const current = store.linked(region.id);
+    if (current.state === "claimed")
+      throw new MeshError("NOT_SYNCED", "the inviting region has not stored the join yet");
+    return { offer: this.offerFor(current, offer.knownDigest), stale: !store.isWritable };
+  }
+
+  /** Stores the offer of an authenticated region. Never rejects, because the next exchange repeats the offer. */
+  async receive({ id, name }: JoinedRegion, { statement, addresses }: TrustOffer): Promise<void> {
+    const store = this.#store;
+    try {
+      await store.update((authority) => {
+        const region = authority.regions?.find((one) => one.id === id);
+        if (region === undefined || statement === "") return authority;
+        return withStatement(authority, region, verifyStatement(statement, region));
+      });
+      if (
+        addresses.length > 0 &&
+        store.trusted(name)?.id === id &&
+        store.specOf(name)?.addresses === undefined
+      )
+        await store.updateSpec(name, (spec) => spec && { addresses, ...spec });
+      this.#contacts.heard(id);
+    } catch (error) {
+      this.#contacts.failed(id, `its trust data cannot be stored: ${(error as Error).message}`);
+    }
+  }
+}
