@@ -10,9 +10,14 @@ export function withRegisteredWeight(endpoint: Endpoint): Endpoint {
 }
 
 /** Returns the endpoint with another weight. The new hash is deterministic, so replicas have equal digests. */
-export function withWeight(registered: Endpoint, weight: number): Endpoint {
-  if (weight === registered.weight) return registered;
-  const { id, registrationId, address, ports, priority, locality, state, metadata } = registered;
+export function withWeight(
+  registered: Endpoint,
+  weight: number,
+  priority: number = registered.priority,
+): Endpoint {
+  const moved = priority === registered.priority ? "" : ` at ${priority}`;
+  if (weight === registered.weight && moved === "") return registered;
+  const { id, registrationId, address, ports, locality, state, metadata } = registered;
   const { operatorRevision, firstRegistered = 0 } = registered;
   const endpoint: Reweighted = {
     id,
@@ -29,7 +34,7 @@ export function withWeight(registered: Endpoint, weight: number): Endpoint {
     registered,
     native: registered.native,
     contentVersion: registered.contentVersion,
-    hash: hash64(`${registered.hash} ${weight}`),
+    hash: hash64(`${registered.hash} ${weight}${moved}`),
   };
   return endpoint;
 }

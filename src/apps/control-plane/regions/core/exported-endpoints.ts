@@ -1,7 +1,7 @@
 import { splitSharesOf } from "../../../../discovery/core/split-shares.ts";
+import { withWeight } from "../../../../discovery/core/weighted-endpoint.ts";
 import type { ServiceRules } from "../../../../routing/core/service-rules.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
-import { hash64 } from "../../../../shared/core/hash.ts";
 import { acceptsForeignCallers } from "../../../../shared/core/regions.ts";
 
 const MAX_WEIGHT = 10_000;
@@ -20,9 +20,8 @@ export function exportedEndpoints(
   if (shares === undefined) return endpoints;
   const largest = [...shares.values()].reduce((most, { weight }) => Math.max(most, weight), 1);
   return endpoints.map((endpoint) => {
-    const { weight: share = 0, priority = endpoint.priority } = shares.get(endpoint) ?? {};
+    const { weight: share = 0, priority } = shares.get(endpoint) ?? {};
     const weight = endpoint.weight === 0 ? 0 : Math.ceil((MAX_WEIGHT * share) / largest);
-    const hash = hash64(`${endpoint.hash} ${weight} ${priority}`);
-    return { ...endpoint, weight, priority, hash };
+    return withWeight(endpoint, weight, priority);
   });
 }

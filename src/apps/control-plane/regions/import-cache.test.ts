@@ -1,0 +1,42 @@
+import { expect, it } from "vitest";
+import { ServiceView } from "../../../discovery/core/service-view.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
+import { ImportCache } from "./import-cache.ts";
+
+const KEY = "default/orders" as ServiceKey;
+
+function importOrders(exportSpec = '{"regions":[{"callers":["web"]}]}') {
+  const ignore = () => undefined;
+  const cache = new ImportCache({
+    recordChanged: ignore,
+    endpointsChanged: ignore,
+    deleted: ignore,
+    becameCurrent: ignore,
+  });
+  const send = (count: number) => {
+    const view = new ServiceView(KEY, "default", "orders", 0);
+    view.resources = [{ kind: "Export", spec: exportSpec, revision: 0 }];
+    const place = { address: { kind: "ip", value: "10.0.0.1" }, ports: [{ port: 80 }], weight: 1 };
+    for (let i = 0; i < count; i++)
+      view.upsert({ ...place, id: `i${i}`, hash: BigInt(i) } as unknown as Endpoint, 1);
+    cache.apply(view.record(true), 1);
+    for (const chunk of Iterator.from(view.snapshot(true, () => 100))) cache.apply(chunk, 1);
+    return cache.entry(KEY);
+  };
+  return { cache, send };
+}
+
+it("keeps the former instances while a region exceeds its quota, and recovers", () => {
+  const { cache, send } = importOrders();
+  send(2);
+  expect(send(20_001)).toMatchObject({ set: { size: 2 }, isCurrent: false });
+  expect(cache.problems.join()).toContain("limit of 20000 instances");
+  expect(send(20_000)).toMatchObject({ set: { size: 20_000 }, isCurrent: true, callers: ["web"] });
+  expect(cache.problems).toEqual([]);
+});
+
+it.each(["{", "null", '{"regions":[{"callers":[1]}]}'])(
+  "allows no caller if the export's record is %s",
+  (spec) => expect(importOrders(spec).send(1)?.callers).toEqual([]),
+);
