@@ -62,6 +62,17 @@ gatewayApi:
   # The pods of a new Gateway.
   replicas: 2
 
+# Lets other regions reach this cluster on port 15443 of the Service NAME-relay. See docs/tasks/regions.md.
+relay:
+  enabled: false
+  replicas: 2
+  service: { type: LoadBalancer, annotations: {} }
+  resources:
+    requests: { cpu: 100m, memory: 128Mi }
+    limits: { memory: 512Mi }
+  # Further flags of `weir gateway`.
+  args: []
+
 nats:
   # The URLs of your own NATS, with JetStream. With none, the chart runs its own servers.
   urls: []

@@ -79,6 +79,7 @@ export class Picker {
     let service = routing === undefined ? called : routing.service;
     if (service === undefined) return undefined;
     if (loads.length > 0) service = routing?.rerouteForRetry(service, loads, nowMs) ?? service;
+    if (service.transport.region !== undefined) return undefined;
     const choice = service.choiceOf(routing?.decision.backend.subset);
     const load = service.pick(nowMs, this.#random, affinity, loads, choice);
     const target = load && service.targetOf(load.endpoint, "http", routing?.decision.port);
@@ -128,7 +129,11 @@ export class Picker {
     const exists = this.#table.entry(key)?.exists === true;
     if (service !== undefined && exists) {
       const routing = this.#route(service, options, this.#clock.nowMs());
-      const why = explainUnroutable(routing?.service ?? service, routing?.decision);
+      const chosen = routing?.service ?? service;
+      const why =
+        chosen.transport.region === undefined
+          ? explainUnroutable(chosen, routing?.decision)
+          : `${chosen.key} is in another region, and \`pick\` provides no mutual TLS; use \`fetch\`, the dispatcher or a gRPC channel`;
       return new MeshError("NO_ENDPOINT", `${why} (waited ${timeoutMs} ms)`);
     }
     return new MeshError(

@@ -4,6 +4,7 @@ import { MeshError } from "../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
 import { parseSpiffeId, serviceSpiffeId } from "../../shared/core/spiffe-id.ts";
 import { takeClientChain } from "../../shared/listener/client-chain.ts";
+import { isRelayed } from "../../shared/listener/relay-greeting.ts";
 import type { ServerCertificates } from "../../shared/tls/certificates.ts";
 import type { ForeignCaller, InboundCaller, MeshIdentity, Svid } from "../mesh-identity.ts";
 import { ConnectionLifetimes } from "./connection-lifetimes.ts";
@@ -61,10 +62,16 @@ export class MutualTlsAcceptor {
     if (!("encrypted" in socket)) return new AnonymousCaller(replace);
     socket.disableRenegotiation();
     const leaf = takeClientChain(socket);
+    const peer = leaf && socket.authorized ? VerifiedPeer.of(leaf) : undefined;
+    const region = peer && this.#regionOf(peer);
+    if (region === undefined && isRelayed(socket)) {
+      this.#lifetimes.add({ socket, own: this.#own, peer: undefined, replace });
+      const distrust =
+        "a caller that comes through the relay needs a valid certificate of a connected region; check `weir regions`";
+      return { id: "", distrust };
+    }
     if (leaf === undefined) return new AnonymousCaller(replace);
-    const peer = socket.authorized ? VerifiedPeer.of(leaf) : undefined;
     if (peer !== undefined) {
-      const region = this.#regionOf(peer);
       if (region !== undefined && this.#countForeign && !socket.destroyed)
         socket.once("close", this.#countForeign());
       const connection = { socket, own: this.#own, peer, region, replace };

@@ -76,7 +76,13 @@ function meshTlsListenOptions(
   alsoPlaintext: TlsDetectionOptions,
 ): Partial<ListenOptions> {
   return mesh
-    ? { certificates: mesh.certificates, tls: MESH_SERVER_TLS, alsoPlaintext, admission }
+    ? {
+        certificates: mesh.certificates,
+        tls: MESH_SERVER_TLS,
+        alsoPlaintext,
+        acceptsRelay: true,
+        admission,
+      }
     : {};
 }
 

@@ -16,6 +16,9 @@ import { detectTls, type TlsDetectionOptions } from "./tls-or-plaintext.ts";
 const SPARE_CONNECTIONS = 1_024;
 const SPARE_MS = 5_000;
 
+/** How long a port without plaintext waits for a relay's greeting, before the TLS handshake's own timeout begins. */
+const GREETING_MS = 1_000;
+
 /** Creates a handler for new connections, which calls `accept` with the socket or with a TLS socket on top of it. */
 export type Acceptor = (accept: (socket: Socket) => void) => (socket: Socket) => void;
 
@@ -30,6 +33,8 @@ export interface ListenOptions extends SocketOptions {
   readonly certificates?: ServerCertificates | undefined;
   /** With `certificates`: accepts plaintext on the same port. Such sockets have no property `encrypted`. */
   readonly alsoPlaintext?: TlsDetectionOptions | undefined;
+  /** With `certificates`: confirms a relay's greeting. The port must then restrict the connections that are `isRelayed`. */
+  readonly acceptsRelay?: boolean;
   /** Overrides the TLS options, for example with `MESH_SERVER_TLS`. */
   readonly tls?: TlsOptions | undefined;
   /** Used instead of `certificates` by a port that reads data before the TLS handshake. */
@@ -158,7 +163,14 @@ export function startTimeoutSweep(
 
 /** Creates a port's TCP or TLS server. Pass it connections that were accepted elsewhere by emitting `connection`. */
 export function createPortServer(port: ListenOptions, accept: (socket: Socket) => void): Server {
-  const { certificates, protocols = [], tls = {}, alsoPlaintext, admission } = port;
+  const {
+    certificates,
+    protocols = [],
+    tls = {},
+    alsoPlaintext,
+    acceptsRelay = false,
+    admission,
+  } = port;
   const enter = port.acceptor?.(accept);
   if (enter) return createServer({ noDelay: true }, (socket) => enter(socket.on("error", ignore)));
   if (certificates === undefined) return createServer({ noDelay: true }, accept);
@@ -178,9 +190,11 @@ export function createPortServer(port: ListenOptions, accept: (socket: Socket) =
   const handshake = admission
     ? (socket: Socket) => admission.admitHandshake(socket, () => begin(socket))
     : begin;
-  const server = alsoPlaintext
-    ? mixedServer(handshake, alsoPlaintext, accept)
-    : createServer({ noDelay: true }, handshake);
+  const detection = { ...(alsoPlaintext ?? { silenceMs: () => GREETING_MS }), acceptsRelay };
+  const server =
+    alsoPlaintext || acceptsRelay
+      ? mixedServer(handshake, detection, alsoPlaintext ? accept : handshake)
+      : createServer({ noDelay: true }, handshake);
   server.once(
     "close",
     certificates.onChange(() => secure.setSecureContext(context())),

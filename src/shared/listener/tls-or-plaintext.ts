@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import { startPeerTimeout } from "../core/peer-timeout.ts";
 import { systemClock } from "../timing/system-clock.ts";
+import { confirmRelay, RELAY_GREETING } from "./relay-greeting.ts";
 
 export interface TlsDetectionOptions {
   /**
@@ -10,6 +11,8 @@ export interface TlsDetectionOptions {
   readonly silenceMs?: () => number | undefined;
   /** If set, the port terminates only TLS handshakes that offer this ALPN protocol, so applications can use their own. */
   readonly requiredProtocol?: string;
+  /** See `ListenOptions.acceptsRelay`. */
+  readonly acceptsRelay?: boolean;
 }
 
 /**
@@ -29,7 +32,7 @@ const RECORD_HEAD_BYTES = 5;
  */
 export function detectTls(
   socket: Socket,
-  { silenceMs, requiredProtocol }: TlsDetectionOptions,
+  { silenceMs, requiredProtocol, acceptsRelay }: TlsDetectionOptions,
   detected: (isTls: boolean) => void,
 ): void {
   let bytes: Buffer = Buffer.alloc(0);
@@ -41,6 +44,13 @@ export function detectTls(
   };
   const received = (piece: Buffer): void => {
     bytes = bytes.length === 0 ? piece : Buffer.concat([bytes, piece]);
+    if (acceptsRelay && bytes.equals(RELAY_GREETING.subarray(0, bytes.length))) {
+      if (bytes.length < RELAY_GREETING.length) return;
+      bytes = Buffer.alloc(0);
+      confirmRelay(socket);
+      settle(true);
+      return;
+    }
     const isTls = startsHandshake(bytes, requiredProtocol);
     if (isTls !== undefined) settle(isTls);
   };

@@ -39,3 +39,10 @@ test("a gateway's closeTimeout defaults to 20 s and is configurable", () => {
   expect(read({ https: undefined }).closeTimeout).toBe(20_000);
   expect(read({ https: undefined, closeTimeout: "2m" }).closeTimeout).toBe(120_000);
 });
+
+test("--relay needs no Route and no public port, but a public port still needs its Route", () => {
+  const relay = { relay: "127.0.0.1:15443", route: undefined, https: undefined };
+  expect(gatewaySettings(read({ ...relay, http: undefined })).ports).toEqual([]);
+  expect(() => read(relay)).toThrow("--route NAME");
+  expect(() => read({ ...relay, http: undefined, workers: "2" })).toThrow("one process");
+});

@@ -115,6 +115,10 @@ export const gatewaySchema = z.strictObject({
     "additional public listeners, each with its own Route resource",
     RELOADABLE,
   ),
+  relay: setting(
+    addressField.optional(),
+    "<host:port> listen address through which other regions reach this cluster's control plane and exported instances",
+  ),
   redirect: setting(flagField.optional(), "redirect HTTP requests to HTTPS", {
     default: "on if the gateway has an HTTPS listener",
     ...RELOADABLE,
@@ -199,15 +203,16 @@ export function gatewayViolations(settings: Settings): SettingViolation[] {
   const { route, http, https, httpsCert, httpsKey, certificates, redirectPort } = settings;
   const hasCertificate = certificates.length > 0 || httpsCert !== undefined;
   const redirects = settings.redirect ?? https !== undefined;
-  const hasOnlyListeners = settings.listeners.length > 0 && (route ?? http ?? https) === undefined;
+  const hasOtherPorts = settings.listeners.length > 0 || settings.relay !== undefined;
+  const hasOnlyOthers = hasOtherPorts && (route ?? http ?? https) === undefined;
   const problems: readonly Problem[] = [
     [
-      route === undefined && !hasOnlyListeners,
+      route === undefined && !hasOnlyOthers,
       "route",
       "is missing; name the Route whose rules are exposed: --route NAME",
     ],
     [
-      (http ?? https) === undefined && !hasOnlyListeners,
+      (http ?? https) === undefined && !hasOnlyOthers,
       "http",
       "is missing; add --http HOST:PORT, --https HOST:PORT, or both",
     ],
@@ -230,6 +235,11 @@ export function gatewayViolations(settings: Settings): SettingViolation[] {
       redirectPort !== undefined && !(redirects && http),
       "redirectPort",
       "applies only when --http redirects to HTTPS",
+    ],
+    [
+      hasOnlyOthers && settings.listeners.length === 0 && settings.workers > 1,
+      "workers",
+      "has no effect, because the relay runs in one process; run several gateways instead",
     ],
     ...acmeProblems(settings),
   ];

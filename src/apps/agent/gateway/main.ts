@@ -1,4 +1,4 @@
-/** The gateway: a proxy that applies the rules of a Route to requests on public ports. */
+/** The gateway: a proxy that applies the rules of a Route to requests on public ports, and can relay other regions. */
 
 import type { GatewaySettings } from "../../../proxy/gateway.ts";
 import { TrustedProxies } from "../../../proxy/request/client-address.ts";
@@ -24,11 +24,14 @@ import { isDefaultSetting, processesSharingLimit } from "../runtime/settings.ts"
 import { openGatewayCertificates } from "./certificates/manage-certificates.ts";
 import { type GatewayConfig, gatewaySettings } from "./config.ts";
 import { PublicListeners, type PublicListenersOptions } from "./io/public-listeners.ts";
+import { openRelay } from "./relay/io/open-relay.ts";
 import { planGatewayReload } from "./reload-plan.ts";
 
 export interface RunningGateway {
   /** The public ports as bound, in the order `--https`, `--http`, `listeners`. */
   readonly publicUrls: readonly string[];
+  /** The bound address of `--relay`. */
+  readonly relayAddress: string | undefined;
   readonly adminAddress: string;
   /** Whether the admin port uses TLS. */
   readonly isTls: boolean;
@@ -61,7 +64,7 @@ async function startGateway(
   const runtime = await openRuntime(
     given,
     softwareVersion,
-    { address: first.ports[0]?.listen ?? "" },
+    { address: first.ports[0]?.listen ?? given.relay ?? "" },
     cleanup,
   );
   const { log, joined, changes, security } = runtime;
@@ -97,11 +100,13 @@ async function startGateway(
   );
   proxy.addStatus({ whyNotReady: () => whyNoRoute(proxy, gatewaySettings(current)) });
   proxy.addStatus({ whyNotReady: kept.whyNotReady, certificates: kept.states });
+  const relay = openRelay(() => current, runtime, opened, cleanup);
 
   const prepare = async (config: GatewayConfig, change: ConfigChange): Promise<void> => {
     const settings = gatewaySettings(config);
     const neededAtStart = settings.acme ? "none" : "some";
     const requests = listeners.prepare(settings, change.isStart ? neededAtStart : "new", change);
+    if (relay) requests.push(relay.listener);
     const admin = probesListeners(config, opened.pages);
     const mayMoveAdmin = movesDefaultPorts && isDefaultSetting(config, "admin");
     const subscribe = [...config.subscribe, ...settings.ports.map(({ route }) => route)];
@@ -122,12 +127,14 @@ async function startGateway(
     () => changes.apply((change) => prepare(current, change), start),
     () => changes.close(),
   );
+  relay?.start();
   applyProcessLimits(runtime);
   return {
     get publicUrls() {
       const addresses = [...proxy.listeners.addresses.values()];
       return gatewaySettings(current).ports.map(({ scheme }, i) => `${scheme}://${addresses[i]}`);
     },
+    relayAddress: relay && proxy.listeners.addresses.get(relay.listener.key),
     get adminAddress() {
       return proxy.adminAddress;
     },

@@ -43,6 +43,7 @@ export interface ProxyDependencies
 
 export interface ProxyStatusSource {
   whyNotReady?(): readonly string[];
+  metrics?(): readonly MetricFamily[];
   closedUpstreams?(): ReadonlyMap<ServiceKey, boolean>;
   closedPorts?(): readonly ClosedPort[];
   dockerProblems?(): readonly DockerProblem[];
@@ -203,7 +204,7 @@ export class MeshProxy {
       dropped: plane.path.drops.totals,
       process: processStats(),
       svids: [...(identity?.svids() ?? []), ...byName.values()],
-    });
+    }).concat(this.#statusSources.flatMap((source) => source.metrics?.() ?? []));
   }
 
   /** The request counters of the services that this proxy calls. */

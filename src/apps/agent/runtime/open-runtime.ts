@@ -1,6 +1,7 @@
 /** Connects the runtime to the operating system and the network. Every role starts with `openRuntime` and `openProxy`. */
 
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import type { StreamDependencies } from "../../../client/client-dependencies.ts";
 import { openEndpointFile } from "../../../client/endpoint-file/endpoint-file.ts";
 import type { AgentSnapshotStore } from "../../../client/last-known-good.ts";
 import { chooseOwnAddress } from "../../../client/own-address.ts";
@@ -146,6 +147,8 @@ export interface OpenedProxy {
   /** The admin pages, which cover all worker processes. */
   readonly pages: AdminRoutes;
   readonly workers: Workers | undefined;
+  /** For further streams to the control plane. */
+  readonly client: StreamDependencies;
   openApi(address: string): ControlPlaneApi;
   /** Prepares a configuration for the proxy, its admin ports and its workers. */
   prepare(plan: ProxyPlan, listeners: AgentListeners, change: ConfigChange): Promise<void>;
@@ -211,6 +214,7 @@ export async function openProxy(
     pools,
     pages,
     workers,
+    client,
     openApi: client.openApi,
     async prepare(plan, { requests, admin = [], mayMoveAdmin }, change) {
       const adminPort = { security, mayMove: mayMoveAdmin, isAnnounced: true };
@@ -240,8 +244,8 @@ function logStart({ id, listeners, adminListeners, instances }: MeshProxy, log: 
   log.info({ id, listen, ...admin, inbound: instances.addresses }, "the agent is up");
 }
 
-function endpointCache(
-  { cache, log }: ProcessRuntime,
+export function endpointCache(
+  { cache, log }: Pick<ProcessRuntime, "cache" | "log">,
   member: MeshIdentity | undefined,
 ): AgentSnapshotStore {
   const file = openEndpointFile(cache.path, "--state-dir", clock, log, member);

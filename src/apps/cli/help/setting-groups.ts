@@ -105,6 +105,7 @@ const GROUPS = {
     HTTPS: ["httpsCert", "httpsKey", "certificates", "acme*", "redirect*"],
     Listener: [
       "listeners",
+      "relay",
       "maxConnections",
       "headTimeout",
       "idleTimeout",

@@ -95,10 +95,14 @@ export function machineBanner(machine: {
 }
 
 export function gatewayBanner(
-  gateway: Omit<AgentAddresses, "listenAddress"> & { readonly publicUrls: readonly string[] },
+  gateway: Omit<AgentAddresses, "listenAddress"> & {
+    readonly publicUrls: readonly string[];
+    readonly relayAddress?: string | undefined;
+  },
 ): string[] {
   return [
     ...gateway.publicUrls.map((url) => `public requests        ${url}`),
+    ...(gateway.relayAddress ? [`relay for regions      ${gateway.relayAddress}`] : []),
     `readiness, metrics     ${urlScheme(gateway)}://${gateway.adminAddress}`,
   ];
 }

@@ -21,6 +21,7 @@ import {
   nameInCertificate,
 } from "../../listener/credentials.ts";
 import type { ListenerSecurity } from "../../listener/listener-security.ts";
+import { isRelayed } from "../../listener/relay-greeting.ts";
 import { toServiceError } from "../status.ts";
 import type { FinishedCallCounter } from "./finished-calls.ts";
 import { http2StreamOf } from "./unread-answers.ts";
@@ -129,7 +130,9 @@ function identifyRegionCall(
 
 /** A relay forwards such connections from outside the cluster, so their source address proves nothing. */
 function isRegionLink(call: ServerInterceptingCallInterface): boolean {
-  const name = (sessionOf(call)?.socket as TLSSocket | undefined)?.servername;
+  const socket = sessionOf(call)?.socket as TLSSocket | undefined;
+  if (isRelayed(socket)) return true;
+  const name = socket?.servername;
   return typeof name === "string" && name.toLowerCase() === REGION_LINK_NAME;
 }
 

@@ -85,7 +85,10 @@ export async function startGrpcServer(
   // grpc-js can neither accept TLS and plaintext on one port, nor choose a certificate by server name.
   const secured =
     security.mesh &&
-    createPortServer({ ...port, ...portTlsOptions(security), protocols: ["h2"] }, inject);
+    createPortServer(
+      { ...port, ...portTlsOptions(security), protocols: ["h2"], acceptsRelay: true },
+      inject,
+    );
   const open = secured ? (socket: Socket) => void secured.emit("connection", socket) : inject;
   const listener = await listenWithAdmission(address, port, admission, { open, handshakes }).catch(
     (error: unknown) => {
