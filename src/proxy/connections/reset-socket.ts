@@ -2,7 +2,10 @@ import { Socket } from "node:net";
 
 let hasWarned = false;
 
-/** Closes a connection with a TCP reset, so that the peer sees a failure. Unix sockets have no reset. */
+/**
+ * Closes a connection with a TCP reset, so that the peer sees a failure. Unix sockets have no reset. Never call it from
+ * the callback of the socket's own TLS handshake: Node then crashes inside OpenSSL.
+ */
 export function resetSocket(socket: Socket): void {
   const tcp = "encrypted" in socket ? carrierOf(socket) : socket;
   if (tcp?.remoteFamily !== undefined && !tcp.destroyed) tcp.resetAndDestroy();

@@ -97,7 +97,8 @@ function tunnelClient(socket: Socket, mesh: MutualTlsAcceptor | undefined) {
     status: 0,
     connected: () => void (hasStatus && socket.write(TUNNEL_CONNECTED_LINE)),
     refuse({ message }: { readonly message: string }): void {
-      if (!hasStatus) resetSocket(socket);
+      // A rejection can happen inside the handshake's callback, where a reset would crash the process.
+      if (!hasStatus) setImmediate(resetSocket, socket);
       else {
         socket.resume().end(tunnelRefusalLine(message));
         setTimeout(() => socket.destroy(), MAX_LINGER_MS).unref();

@@ -138,6 +138,16 @@ test("a TCP connection goes to another instance when a server is down but its ag
   for (let i = 0; i < 6; i++) expect(String(await readUntilEnd(web.connect().end("x")))).toBe("x");
 });
 
+test("a rejected TLS caller that reads no tunnel status is reset, and the agent keeps running [full]", async () => {
+  const { web, inbound } = await aPair((await startTcpService(echoBytes)).port, TCP_DEFAULTS_YAML);
+  const echo = async () => String(await readUntilEnd(web.connect().end("x")));
+  expect(await echo()).toBe("x");
+  const options = { ALPNProtocols: ["weir-tcp"], rejectUnauthorized: false };
+  const socket = closeAfterTest(connectTls(inbound, "127.0.0.1", options));
+  await expect(readUntilEnd(socket)).rejects.toThrow("ECONNRESET");
+  expect(await echo()).toBe("x");
+});
+
 test("each port of an instance gets an inbound port [full]", async () => {
   const mesh = await aMeshWithIdentities();
   const [http, tcp] = [await aServer(echoRequestAsJson), await startTcpService(echoBytes)];
