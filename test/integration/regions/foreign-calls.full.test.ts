@@ -97,7 +97,9 @@ describe.each(["direct", "relay"] as const)("%s", (way) => {
     const closed = Promise.all(open.map(waitForClose));
     if (way === "relay") await us.disconnect("eu");
     else
-      await eu.api().identity.revoke({ name: spiffeIdOf("web"), all: true, validateOnly: false });
+      await eu
+        .api()
+        .identity.revoke({ name: "service/default/web", all: true, validateOnly: false });
     await closed;
     expect((await web.post()).status).not.toBe(200);
   });

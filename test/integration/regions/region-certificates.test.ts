@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { connect as connectTcp, type Socket } from "node:net";
 import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import type { InboundCaller, Svid } from "../../../src/identity/mesh-identity.ts";
@@ -7,6 +8,7 @@ import { MutualTlsAcceptor } from "../../../src/identity/tls/mesh-port.ts";
 import { splitHostPort } from "../../../src/shared/core/host-port.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
 import { listen } from "../../../src/shared/listener/listen.ts";
+import { RELAY_GREETING } from "../../../src/shared/listener/relay-greeting.ts";
 import { MESH_SERVER_TLS } from "../../../src/shared/listener/tls-options.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 
@@ -36,14 +38,14 @@ async function aPort(region: Name, acceptsRegions = true) {
   const mesh = new MutualTlsAcceptor(identity, ORDERS, acceptsRegions ? () => () => {} : undefined);
   let next = Promise.withResolvers<InboundCaller>();
   const options = { name: "test", flag: "", certificates: mesh.certificates, tls: MESH_SERVER_TLS };
-  const listener = await listen("127.0.0.1:0", options, (socket) =>
+  const listener = await listen("127.0.0.1:0", { ...options, acceptsRelay: true }, (socket) =>
     next.resolve(mesh.identifyCaller(socket, () => {})),
   );
   onTestFinished(() => listener.stop());
   const place = splitHostPort(listener.bound);
-  const callerWith = ({ cert, key }: Svid): Promise<InboundCaller> => {
+  const callerWith = ({ cert, key }: Svid, socket?: Socket): Promise<InboundCaller> => {
     next = Promise.withResolvers();
-    connect({ ...place, cert, key, rejectUnauthorized: false })
+    connect({ ...place, socket, cert, key, rejectUnauthorized: false })
       .on("error", () => {})
       .resume();
     return next.promise;
@@ -117,4 +119,16 @@ test("a caller accepts an instance only from the region that it dials", async ()
     }
   }
   expect(accepted).toEqual(["eu as local", "us as us", "edge as edge"]);
+});
+
+test("a port without plaintext also admits only other regions through a relay", async () => {
+  const { place, callerWith } = await aPort("eu");
+  const relayed = async (name: Name): Promise<InboundCaller> => {
+    const socket = connectTcp(place).on("error", () => {});
+    socket.write(RELAY_GREETING);
+    await once(socket, "data");
+    return callerWith(await webOf(name), socket);
+  };
+  expect((await relayed("us")).distrust).toBeUndefined();
+  expect((await relayed("eu")).distrust).toContain("through the relay");
 });
