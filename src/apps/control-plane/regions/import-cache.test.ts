@@ -19,7 +19,10 @@ function importOrders(exportSpec = '{"regions":[{"callers":["web"]}]}') {
     view.resources = [{ kind: "Export", spec: exportSpec, revision: 0 }];
     const place = { address: { kind: "ip", value: "10.0.0.1" }, ports: [{ port: 80 }], weight: 1 };
     for (let i = 0; i < count; i++)
-      view.upsert({ ...place, id: `i${i}`, hash: BigInt(i) } as unknown as Endpoint, 1);
+      view.upsert(
+        { ...place, id: `i${i}`, registrationId: `r${i}`, hash: BigInt(i) } as unknown as Endpoint,
+        1,
+      );
     cache.apply(view.record(true), 1);
     for (const chunk of Iterator.from(view.snapshot(true, () => 100))) cache.apply(chunk, 1);
     return cache.entry(KEY);
