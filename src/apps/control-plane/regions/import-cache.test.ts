@@ -24,7 +24,8 @@ function importOrders(exportSpec = '{"regions":[{"callers":["web"]}]}') {
         1,
       );
     cache.apply(view.record(true), 1);
-    for (const chunk of Iterator.from(view.snapshot(true, () => 100))) cache.apply(chunk, 1);
+    const chunks = { [Symbol.iterator]: () => view.snapshot(true, () => 100) };
+    for (const chunk of chunks) cache.apply(chunk, 1);
     return cache.entry(KEY);
   };
   return { cache, send };
