@@ -3,11 +3,14 @@ import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { ALL_FAULTS, ALL_PLANTED_FAULTS, planWithFeatures } from "./features/all.ts";
 import type { SimPlan } from "./plan.ts";
+import { PLANTED_REGION_FAULTS } from "./regions/planted.ts";
+import { simulateRegions } from "./regions/simulate.ts";
 import { shrinkPlan } from "./shrink.ts";
 import { violationKindOf } from "./violation-kind.ts";
 import type { SeedOutcome, SimWorkerTask } from "./worker.ts";
 
-const USAGE = `usage: npm run simulate -- [--seeds N] [--first SEED] [--seed SEED] [--replicas N] [--break ${Object.keys(ALL_PLANTED_FAULTS).join("|")}] [--json]`;
+const USAGE = `usage: npm run simulate -- [--seeds N] [--first SEED] [--seed SEED] [--replicas N] [--break ${Object.keys(ALL_PLANTED_FAULTS).join("|")}] [--json]
+       npm run simulate -- --regions [--seeds N] [--first SEED] [--seed SEED] [--break ${Object.keys(PLANTED_REGION_FAULTS).join("|")}] [--json]`;
 
 /** The maximum number of failing seeds printed for each kind of violation. */
 const MAX_NAMED = 20;
@@ -20,16 +23,26 @@ async function main(): Promise<number> {
       seed: { type: "string" },
       replicas: { type: "string", default: "0" },
       break: { type: "string", default: "" },
+      regions: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
     },
   });
   const numbers = [values.seeds, values.first, values.seed ?? "0", values.replicas].map(Number);
-  const isKnown = values.break === "" || Object.hasOwn(ALL_PLANTED_FAULTS, values.break);
-  if (!isKnown || !numbers.every((number) => Number.isSafeInteger(number) && number >= 0)) {
+  const faults = values.regions ? PLANTED_REGION_FAULTS : ALL_PLANTED_FAULTS;
+  const isKnown = values.break === "" || Object.hasOwn(faults, values.break);
+  if (
+    !isKnown ||
+    (values.regions && values.replicas !== "0") ||
+    !numbers.every((number) => Number.isSafeInteger(number) && number >= 0)
+  ) {
     process.stderr.write(`${USAGE}\n`);
     return 2;
   }
   const [seeds = 0, first = 0, seed = 0, replicas = 0] = numbers;
+  if (values.regions) {
+    const [from, count] = values.seed === undefined ? [first, seeds] : [seed, 1];
+    return report(await simulateRegions(from, count, values.break), values);
+  }
   if (values.seed !== undefined) return explain(planWithFeatures(seed, replicas), values.break);
 
   const startedMs = performance.now();
@@ -48,7 +61,14 @@ async function main(): Promise<number> {
   }
   const worst = failed[0];
   if (worst !== undefined) await explain(planWithFeatures(worst.seed, replicas), values.break);
-  const figures = figuresOf(outcomes, failed.length, seconds);
+  return report(figuresOf(outcomes, failed.length, seconds), values);
+}
+
+/** Prints the figures. @returns the exit code */
+function report(
+  figures: Record<string, number>,
+  values: { readonly json: boolean; readonly break: string },
+): number {
   if (values.json) {
     const cores = availableParallelism();
     process.stdout.write(`${JSON.stringify({ name: "simulate", cores, figures, peers: {} })}\n`);
@@ -57,7 +77,7 @@ async function main(): Promise<number> {
       process.stdout.write(`${name.padEnd(30)} ${figure}\n`);
   }
   // With an injected bug, the run succeeds only if some seed detects the bug.
-  const isGood = values.break === "" ? failed.length === 0 : failed.length > 0;
+  const isGood = (values.break === "") === (figures["violations"] === 0);
   return isGood ? 0 : 1;
 }
 

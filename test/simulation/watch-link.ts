@@ -1,4 +1,3 @@
-import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import type {
   AgentHello,
   WatchListener,
@@ -6,16 +5,29 @@ import type {
   WatchStream,
 } from "../../src/client/watch-source.ts";
 import type { WatchUpdate } from "../../src/discovery/core/update.ts";
-import type { WatchSession, WatchSink } from "../../src/discovery/watch-service.ts";
+import type {
+  WatchHello,
+  WatchService,
+  WatchSession,
+  WatchSink,
+} from "../../src/discovery/watch-service.ts";
 import { updateFromWire } from "../../src/discovery/wire/update.ts";
 import { WatchResponse } from "../../src/gen/weir/v1/discovery.ts";
 import type { LimitShares } from "../../src/routing/core/limits/limit-spec.ts";
 import { AGENT_CAPABILITIES } from "../../src/shared/core/capabilities.ts";
 import { MeshError } from "../../src/shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../src/shared/core/names.ts";
+import { REGIONS_CAPABILITY } from "../../src/shared/core/regions.ts";
 import type { ServerStreamHandlers, SimStreamConnection } from "./connection.ts";
 import type { SimNetwork } from "./network.ts";
 import type { SimProcess } from "./sim-process.ts";
+
+/** A replica, or its exports to one region. Reading `watches` may throw a `MeshError`. */
+export interface WatchHost {
+  readonly watches: Pick<WatchService, "replicaId" | "epoch" | "heartbeatIntervalMs"> & {
+    open(hello: WatchHello, sink: WatchSink): WatchSession;
+  };
+}
 
 /** The server side of a Watch stream. Mirrors the gRPC handler, without gRPC. */
 export class WatchServerEnd implements ServerStreamHandlers, WatchSink {
@@ -27,11 +39,11 @@ export class WatchServerEnd implements ServerStreamHandlers, WatchSink {
   listener: WatchListener | undefined;
   isOpen = true;
   isGoodbye = false;
-  readonly #plane: ControlPlane;
+  readonly #plane: WatchHost;
   readonly #ended: (end: WatchServerEnd) => void;
 
   constructor(
-    plane: ControlPlane,
+    plane: WatchHost,
     connection: SimStreamConnection,
     ended: (end: WatchServerEnd) => void,
   ) {
@@ -42,10 +54,10 @@ export class WatchServerEnd implements ServerStreamHandlers, WatchSink {
 
   welcome(hello: AgentHello): void {
     this.agentId = hello.agentId;
-    const { watches } = this.#plane;
+    const capabilities = [...AGENT_CAPABILITIES, ...(hello.failsOver ? [REGIONS_CAPABILITY] : [])];
     try {
-      this.session = watches.open(
-        { ...hello, peer: hello.agentId, capabilities: AGENT_CAPABILITIES },
+      this.session = this.#plane.watches.open(
+        { ...hello, peer: hello.agentId, capabilities },
         this,
       );
     } catch (error) {
@@ -53,7 +65,7 @@ export class WatchServerEnd implements ServerStreamHandlers, WatchSink {
       this.end(error);
       return;
     }
-    const { replicaId, epoch, heartbeatIntervalMs } = watches;
+    const { replicaId, epoch, heartbeatIntervalMs } = this.#plane.watches;
     const welcome = { replicaId, epoch, heartbeatIntervalMs, replicas: [] };
     this.connection.answer(() => this.listener?.welcome(welcome));
   }
@@ -115,6 +127,7 @@ export function simWatchSource(
   network: SimNetwork,
   process: SimProcess,
   observed: (listener: WatchListener) => WatchListener,
+  { sendsStatus = false } = {},
 ): WatchSource {
   return {
     open({ address }, hello, plain) {
@@ -126,12 +139,12 @@ export function simWatchSource(
         server.listener = listener;
         server.welcome(hello);
       });
-      return clientEnd(connection);
+      return clientEnd(connection, sendsStatus);
     },
   };
 }
 
-function clientEnd(connection: SimStreamConnection): WatchStream {
+function clientEnd(connection: SimStreamConnection, sendsStatus: boolean): WatchStream {
   const send = (step: (end: WatchServerEnd, session: WatchSession) => void): void =>
     connection.send((end) => {
       const server = end as WatchServerEnd;
@@ -153,6 +166,9 @@ function clientEnd(connection: SimStreamConnection): WatchStream {
     reportInFlight: (reports) => send((_, session) => session.reportInFlight(reports)),
     reportTraffic: (traffic) => send((_, session) => session.reportTraffic(traffic)),
     reportDemand: (demands) => send((_, session) => session.reportDemand(demands)),
+    reportStatus(report) {
+      if (sendsStatus) send((_, session) => session.reportStatus?.(report));
+    },
     heartbeat: () => send(() => undefined),
     goodbye: () => connection.send((end) => end.halfClosed()),
     close: () => connection.closeClient(),

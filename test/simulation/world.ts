@@ -117,7 +117,7 @@ export class SimulatedMesh implements SimWorld {
 }
 
 /** A clock that belongs to no machine. The bus uses it only for durations and timers. */
-function clockOf(timeline: SimTimeline): Clock {
+export function clockOf(timeline: SimTimeline): Clock {
   return {
     nowMs: () => timeline.nowMs,
     wallMs: () => timeline.nowMs,

@@ -1,0 +1,81 @@
+import { whyLocalListsDiffer } from "./list-laws.ts";
+import type { Region } from "./region.ts";
+import type { RegionsWorld } from "./regions-world.ts";
+
+const DAY_MS = 86_400_000;
+
+const FAULTS = ["application-down", "silent", "gone"] as const;
+
+/** Fails all or most local instances under load, and brings them back. */
+export async function instancesFail(world: RegionsWorld, region: Region): Promise<void> {
+  const { stage } = world;
+  world.load(region);
+  await world.pass(stage.random() * 2_000);
+  const faults = stage.choose([FAULTS, [stage.choose(FAULTS)], [stage.choose(FAULTS)]]);
+  for (const one of region.instances.slice(stage.choose([0, 0, 0, 1])))
+    one.become(stage.choose(faults));
+  await world.pass(stage.choose([1_000, 8_000, 8_000, 35_000]));
+  for (const one of region.instances) if (one.state !== "up") one.become("up");
+  await world.pass(12_000);
+}
+
+/** Fails the local instances while no control plane runs. */
+export async function controlPlanesFail(world: RegionsWorld, region: Region): Promise<void> {
+  for (const { replicas } of world.regions) for (const replica of replicas) replica.kill();
+  if (world.stage.random() < 0.5) region.restartCaller();
+  await instancesFail(world, region);
+}
+
+/** Destroys every machine of a region, while a neighbour needs a failover target. */
+export async function regionIsLost(world: RegionsWorld, region: Region): Promise<void> {
+  const { stage } = world;
+  region.setCutOff(true);
+  const losesDisk = stage.random() < 0.5;
+  for (const replica of region.replicas) replica.kill({ losesDisk });
+  for (const one of region.instances) one.become("gone");
+  region.caller.kill();
+  await instancesFail(world, stage.choose(region.neighbours));
+  region.restartCaller();
+}
+
+/** Restarts replicas and callers of all regions at random, with and without their disks and a partition. */
+export async function restarts(world: RegionsWorld, region: Region): Promise<void> {
+  const { stage } = world;
+  for (let round = 0; round < 3; round++) {
+    region.setCutOff(stage.random() < 0.5);
+    const victim = stage.choose(world.regions);
+    const replicas = stage.choose([victim.replicas, [stage.choose(victim.replicas)]]);
+    const losesDisk = stage.random() < 0.5;
+    for (const replica of replicas) replica.kill({ losesDisk });
+    await world.pass(stage.random() * 2_000);
+    for (const replica of replicas) replica.start();
+    if (stage.random() < 0.5) victim.restartCaller();
+    await world.pass(stage.random() * 4_000);
+  }
+  if (region.isCutOff) await world.pass(stage.choose([0, 35_000]));
+  else await instancesFail(world, stage.choose(world.regions));
+}
+
+/** Separates all regions for a day. All processes are suspended for most of it, because a day of heartbeats is too costly. */
+export async function longSilence(world: RegionsWorld, region: Region): Promise<void> {
+  const { stage } = world;
+  for (const one of world.regions) one.setCutOff(true);
+  await world.pass(stage.random() < 0.03 ? 700_000 : 6_000);
+  const machines = world.regions.flatMap(({ replicas, caller, instances }) => [
+    ...replicas,
+    caller,
+    ...instances.map(({ agent }) => agent),
+  ]);
+  for (const { process } of machines) process.pause();
+  stage.say("a day passes");
+  stage.timeline.runUntilSync(stage.nowMs + DAY_MS);
+  for (const { process } of machines) process.resume();
+  await world.pass(10_000);
+  // The suspension can expire leases, which the other regions would rightly follow.
+  await world.expectWithin(4, 60_000, () => world.regions.map(whyLocalListsDiffer).find(Boolean));
+  if (stage.random() < 0.5) return;
+  for (const replica of region.replicas) replica.kill();
+  for (const replica of region.replicas) replica.start();
+  region.restartCaller();
+  await world.pass(35_000);
+}

@@ -1,0 +1,73 @@
+import { ImportCache } from "../../../src/apps/control-plane/regions/import-cache.ts";
+import { Imports } from "../../../src/apps/control-plane/regions/imports.ts";
+import { Regions } from "../../../src/apps/control-plane/regions/regions.ts";
+import { ForeignDrain } from "../../../src/proxy/core/foreign-drain.ts";
+import { RequestFailover } from "../../../src/proxy/failover/request-failover.ts";
+import { UnreachableEjector } from "../../../src/proxy/upstream/ejections.ts";
+import { UpstreamService } from "../../../src/proxy/upstream/upstream-service.ts";
+import { type PlantedFault, patchMember } from "../breaks.ts";
+import type { Guarantee } from "./stage.ts";
+
+/** The injected bugs, by the names that `--break` accepts, with the guarantee that each violates. */
+export const PLANTED_REGION_FAULTS: Readonly<
+  Record<string, PlantedFault & { readonly guarantee: Guarantee }>
+> = {
+  /** An agent never gives a recovered instance a trial request. */
+  "no-return": {
+    guarantee: 1,
+    plant: () => patchMember(UpstreamService.prototype, "offerTrial", () => undefined),
+  },
+  /** A request uses up its attempts on the dead local instances. */
+  "few-attempts": {
+    guarantee: 2,
+    plant: () => patchMember(RequestFailover.prototype, "canRetry", () => false),
+  },
+  /** An agent does not probe instances that leave requests unanswered. */
+  "no-suspicion": {
+    guarantee: 2,
+    plant: () => patchMember(UnreachableEjector.prototype, "suspected", () => undefined),
+  },
+  /** A drain ignores the requests from other regions. */
+  "foreign-in-flight": {
+    guarantee: 3,
+    plant: () => patchMember(ForeignDrain.prototype, "inFlight", () => 0),
+  },
+  /** A replica trusts its imports instead of asking the other region. */
+  "no-confirmation": {
+    guarantee: 3,
+    plant: () => patchMember(Imports.prototype, "confirm", async () => true),
+  },
+  /** A drain waits until the other regions have closed their connections. */
+  "drain-waits": {
+    guarantee: 4,
+    plant: () =>
+      patchMember(ForeignDrain.prototype, "inFlight", function (this: ForeignDrain) {
+        return this.connections;
+      }),
+  },
+  /** A restarted replica ignores its saved imports. */
+  "unsaved-imports": {
+    guarantee: 5,
+    plant: () => patchMember(ImportCache.prototype, "restore", () => undefined),
+  },
+  /** An importer believes an exporter that has not settled. */
+  "empty-exporter": { guarantee: 5, plant: plantEmptyExporter },
+  /** A replica exports its imports. */
+  "export-imports": { guarantee: 6, plant: plantExportedImports },
+};
+
+function plantEmptyExporter(): () => void {
+  const { apply } = ImportCache.prototype;
+  return patchMember(ImportCache.prototype, "apply", function (this: ImportCache, update, epoch) {
+    return apply.call(this, { ...update, settled: true }, epoch);
+  });
+}
+
+function plantExportedImports(): () => void {
+  const { watchesOf } = Regions.prototype;
+  return patchMember(Regions.prototype, "watchesOf", function (this: Regions, region) {
+    const exported = watchesOf.call(this, region);
+    for (const view of this.imports.published.views()) exported.changed(view, view.version);
+    return exported;
+  });
+}

@@ -1,0 +1,53 @@
+import type { PlantedFault } from "../breaks.ts";
+import {
+  evacuation,
+  lastInstances,
+  rollingDeploy,
+  unannouncedDrain,
+  workAlone,
+} from "./deployments.ts";
+import {
+  controlPlanesFail,
+  instancesFail,
+  longSilence,
+  regionIsLost,
+  restarts,
+} from "./outages.ts";
+import { RegionsWorld } from "./regions-world.ts";
+import { Stage } from "./stage.ts";
+
+const EPISODES = Object.entries({
+  instances_fail: instancesFail,
+  control_planes_fail: controlPlanesFail,
+  region_is_lost: regionIsLost,
+  restarts,
+  long_silence: longSilence,
+  rolling_deploy: rollingDeploy,
+  unannounced_drain: unannouncedDrain,
+  work_alone: workAlone,
+  evacuation,
+  last_instances: lastInstances,
+});
+
+/** Runs two episodes, each followed by a recovery. Consecutive seeds begin with different episodes. */
+export async function runRegions(seed: number, planted?: PlantedFault): Promise<Stage> {
+  const stage = new Stage(seed);
+  const repair = planted?.plant();
+  try {
+    const world = new RegionsWorld(stage);
+    await world.start();
+    const first = seed % EPISODES.length;
+    for (const [name, episode] of [...EPISODES.slice(first, first + 1), stage.choose(EPISODES)]) {
+      const region = stage.choose(world.regions);
+      stage.say(`EPISODE ${name} in ${region.name}, with minInstances ${region.minInstances}`);
+      stage.count(`faults_${name}`);
+      await episode(world, region);
+      await world.recover();
+    }
+  } catch (error) {
+    if (stage.violation === undefined) stage.violate(0, String((error as Error).stack));
+  } finally {
+    repair?.();
+  }
+  return stage;
+}
