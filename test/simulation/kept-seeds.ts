@@ -50,4 +50,5 @@ export const REGRESSION_SEEDS: readonly { readonly seed: number; readonly found:
   { seed: 4546, found: "a drain did not wait for a replica that was unheard since the start" },
   { seed: 50032, found: "an undrain lowered the content version that an agent remembered" },
   { seed: 50105, found: "replicas that lost their disks in a partition gave out the whole rate" },
+  { seed: 71044, found: "a replica that could not measure the store relied on a released reserve" },
 ];

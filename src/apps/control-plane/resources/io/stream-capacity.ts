@@ -41,6 +41,11 @@ export class StreamCapacity {
     return isLimited ? Math.min(maxBytes, this.#grantedBytes) : maxBytes;
   }
 
+  /** Like `isTight`, but also true while a measurement is outstanding or has failed. */
+  get mayBeTight(): boolean {
+    return this.isTight || (this.#grantedBytes === 0 && this.#needsMeasuring(0));
+  }
+
   /** Makes `measure` probe again if the capacity is unknown, or if it is too small and `mayHaveGrown` is set. */
   scheduleRemeasure(mayHaveGrown: boolean): void {
     if (this.#grantedBytes === 0 || (mayHaveGrown && this.#grantedBytes < ENOUGH_BYTES))
@@ -49,8 +54,7 @@ export class StreamCapacity {
 
   /** Probes the capacity once, when the stream is large enough to matter. @param moreBytes the next write's size */
   async measure(moreBytes: number): Promise<void> {
-    const hasOwnLimit = this.#bucket.limits.maxBytes !== Number.POSITIVE_INFINITY;
-    if (this.#isDue && !hasOwnLimit && this.#usedBytes + moreBytes >= MEASURE_FROM_BYTES) {
+    if (this.#isDue && this.#needsMeasuring(moreBytes)) {
       this.#isDue = false;
       this.#measuring ??= this.#search().finally(() => {
         this.#measuring = undefined;
@@ -71,6 +75,11 @@ export class StreamCapacity {
     } finally {
       this.#writingBytes -= bytes;
     }
+  }
+
+  #needsMeasuring(moreBytes: number): boolean {
+    const hasOwnLimit = this.#bucket.limits.maxBytes !== Number.POSITIVE_INFINITY;
+    return !hasOwnLimit && this.#usedBytes + moreBytes >= MEASURE_FROM_BYTES;
   }
 
   get #usedBytes(): number {

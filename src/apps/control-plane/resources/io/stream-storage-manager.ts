@@ -64,9 +64,9 @@ export class StreamStorageManager {
     return this.#inTurn(() => this.#put(change, previous));
   }
 
-  /** Serializes work when NATS is nearly full, so that the reserve is never released during a write. */
+  /** Serializes work when NATS may be nearly full, so that the reserve is never released during a write. */
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    return this.#capacity.isTight ? this.#turns.run(work) : work();
+    return this.#capacity.mayBeTight ? this.#turns.run(work) : work();
   }
 
   async #put(change: NewRevision, previous: number): Promise<Revision | undefined> {
@@ -217,8 +217,8 @@ export class StreamStorageManager {
 
   async #reserveFor(bytes: number): Promise<void> {
     if (this.#bucket.usage.latestBytes + bytes < NEGLIGIBLE_BYTES) return;
-    // If NATS is nearly full, check whether another replica removed the storage reserve. The watch does not tell.
-    if (this.#capacity.isTight && (await this.#bucket.stream.last(RESERVE_KEY)) === undefined)
+    // If NATS may be nearly full, check whether another replica removed the storage reserve. The watch does not tell.
+    if (this.#capacity.mayBeTight && (await this.#bucket.stream.last(RESERVE_KEY)) === undefined)
       this.#bucket.usage.forget(RESERVE_KEY);
     while (this.#reserving !== undefined) await this.#reserving;
     if (this.#reservedBytes >= bytes) return;
