@@ -83,6 +83,16 @@ test("targets are tried in order, and a draining local instance is the last reso
   expect(servers(await load(1))).toEqual(["us"]);
 });
 
+test("a request that no region can serve tries an unreachable target only once", async () => {
+  const { faults, publish, pass, send } = anAgent();
+  publish("orders--us", meshEndpoints("us", 50), importOf("us"));
+  faults.set("eu", "closed").set("us", "silent").set("asia", "closed");
+  await pass(7_000);
+  const request = send();
+  await pass(1_500);
+  expect(request.by).toBe("502");
+});
+
 test("an unreachable or forbidden target is reported before it is needed", async () => {
   const { faults, publish, pass, failovers, source } = anAgent();
   faults.set("us", "silent");

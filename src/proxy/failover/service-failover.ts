@@ -158,13 +158,14 @@ export class ServiceFailover {
     const hasLocalChance = untried.length > 0 || this.#local.isHolding;
     return targets.find((target) => {
       const { upstream } = target.entry;
+      // An unreachable region must not turn a prompt error into a timeout.
+      const maxFailures = local.candidates.length > 0 ? 1 : ATTEMPTS_PER_TARGET;
+      const triesAny = !hasLocalChance && failuresAt(target, query) < maxFailures;
       const isReachable = (load: EndpointLoad): boolean =>
         upstream.imported?.problem === "" && !load.isUnreachable;
       return upstream
         .choiceOf(subset)
-        .candidates.some(
-          (load) => (!hasLocalChance || isReachable(load)) && fits(target, load, query),
-        );
+        .candidates.some((load) => (triesAny || isReachable(load)) && fits(target, load, query));
     });
   }
 
@@ -186,9 +187,11 @@ function usableTarget(
     if (upstream.imported?.problem !== "") return false;
     return upstream.choiceOf(subset).usable.some((load) => fits(target, load, query));
   });
-  const failuresAt = ({ entry }: LinkedTarget): number =>
-    query.unreached.filter((load) => entry.upstream.loadOf(load.endpoint.id) === load).length;
-  return usable.find((target) => failuresAt(target) < ATTEMPTS_PER_TARGET) ?? usable[0];
+  return usable.find((target) => failuresAt(target, query) < ATTEMPTS_PER_TARGET) ?? usable[0];
+}
+
+function failuresAt({ entry }: LinkedTarget, { unreached }: FailoverQuery): number {
+  return unreached.filter((load) => entry.upstream.loadOf(load.endpoint.id) === load).length;
 }
 
 function fits(

@@ -235,7 +235,7 @@ export class UnreachableEjector {
     this.#pending.get(load)?.();
     this.#pending.delete(load);
     this.#historyOf(load).returnedAtMs = this.#deps.clock.nowMs();
-    if (service.spansRegions) {
+    if (service.spansRegions && load.isUnreachable) {
       load.returnCount += 1;
       this.#deps.onReachability?.(service);
     }
