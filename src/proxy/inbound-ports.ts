@@ -1,6 +1,7 @@
 import type { LocalInstance } from "../client/local-instance.ts";
 import { LOOPBACK } from "../client/own-address.ts";
 import { splitHostPort } from "../shared/core/host-port.ts";
+import type { Port } from "../shared/core/instance.ts";
 import { serviceKey } from "../shared/core/names.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 import type { ForeignAdmission } from "./foreign-requests.ts";
@@ -19,11 +20,15 @@ export class InboundPorts {
   readonly #local: InboundInstance;
   readonly #security: MeshSecurity | undefined;
 
-  /** @param security `undefined` without an identity */
+  /**
+   * @param security `undefined` without an identity
+   * @param formerPorts the inbound ports of the instance's previous process, if this run has served it
+   */
   constructor(
     local: InboundInstance,
     options: InboundPathOptions,
     security: MeshSecurity | undefined,
+    formerPorts?: readonly Port[],
   ) {
     const { inbound: listen, instance } = local;
     const service = serviceKey(instance.namespace, instance.service);
@@ -35,7 +40,7 @@ export class InboundPorts {
     }
     const gate = security?.gateOf(service);
     this.#foreign = security?.foreign.open(service, instance.id);
-    const former = security?.formerPorts(service, instance.id) ?? [];
+    const former = formerPorts ?? security?.formerPorts(service, instance.id) ?? [];
     this.listeners = instance.ports.map((port) => ({
       ...placeOf(listen, former.find(({ name }) => name === port.name)?.port),
       service,

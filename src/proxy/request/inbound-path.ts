@@ -81,6 +81,13 @@ const SHED: DirectResponse = {
   by: "overload",
 };
 
+export interface OpenRequest {
+  /** Whether the response has begun, as it has for an established stream or connection. */
+  readonly hasResponse: boolean;
+  /** The position in the handler's `openRequests`. */
+  index: number;
+}
+
 interface InboundEnd extends Pick<DirectResponse, "status" | "by"> {
   readonly reason: ReasonFlag | undefined;
   readonly durationMs?: number;
@@ -102,11 +109,12 @@ export class InboundRequestHandler implements ExchangeHandler {
   readonly counter = new InboundCounter();
   readonly tracing: Tracer | undefined;
   readonly invalidResponses: InvalidResponseLog;
+  /** Not a Set, whose discarded tables would keep ended requests alive until a full collection. */
+  readonly openRequests: OpenRequest[] = [];
   readonly #gate: AccessGate | undefined;
   readonly #foreign: ForeignAdmission | undefined;
   readonly #limiter: InboundLimiter;
   #targets: ProgramTargets;
-  #inFlight = 0;
   #lastReport: ServerLoadReport | undefined;
   #reportedAtMs = 0;
 
@@ -233,13 +241,13 @@ export class InboundRequestHandler implements ExchangeHandler {
   }
 
   get inFlight(): number {
-    return this.#inFlight;
+    return this.openRequests.length;
   }
 
   send(exchange: Exchange, admitted: AdmittedRequest | undefined): void {
-    this.#inFlight += 1;
     const request = new InboundRequest(this, exchange, admitted);
-    if (this.#inFlight > DEFAULT_MAX_IN_FLIGHT) {
+    request.index = this.openRequests.push(request) - 1;
+    if (this.inFlight > DEFAULT_MAX_IN_FLIGHT) {
       request.attemptEnded("pool-full", 0, `${DEFAULT_MAX_IN_FLIGHT} requests are in flight`);
       return;
     }
@@ -254,9 +262,13 @@ export class InboundRequestHandler implements ExchangeHandler {
     return Promise.resolve(undefined);
   }
 
-  ended(admitted: AdmittedRequest | undefined): void {
+  ended(request: OpenRequest, admitted: AdmittedRequest | undefined): void {
     if (admitted !== undefined) this.#release(admitted);
-    this.#inFlight -= 1;
+    const last = this.openRequests.pop();
+    if (last !== undefined && last !== request) {
+      last.index = request.index;
+      this.openRequests[last.index] = last;
+    }
     this.#limiter.slotFreed();
   }
 
@@ -316,7 +328,8 @@ function targetsOf(program: InboundInstance, host: string): ProgramTargets {
   };
 }
 
-class InboundRequest implements AttemptListener {
+class InboundRequest implements AttemptListener, OpenRequest {
+  index = 0;
   readonly wantsReport = false;
   readonly ownReport: (status: number) => ServerLoadReport;
   readonly #path: InboundRequestHandler;
@@ -342,6 +355,10 @@ class InboundRequest implements AttemptListener {
     if (this.#trace === undefined) return;
     const { namespace, service } = path.program.instance;
     this.#trace.service = serviceKey(namespace, service);
+  }
+
+  get hasResponse(): boolean {
+    return this.#respondedAtMs !== undefined;
   }
 
   get traceparent(): string | undefined {
@@ -379,7 +396,7 @@ class InboundRequest implements AttemptListener {
     counter.end(outcome, elapsedMs);
     if (this.#connection !== undefined)
       counter.connections.closed(this.#connection, closeReasonOf(this.#connection, elapsedMs));
-    this.#path.ended(this.#admitted);
+    this.#path.ended(this, this.#admitted);
     if (end === "responded") {
       this.#end(status, undefined, nowMs);
       return;

@@ -37,6 +37,7 @@ import {
 import { usableInstance, whyNoDestination } from "../upstream/destination.ts";
 import type { SuspectEndpoint, UnreachableEjector } from "../upstream/ejections.ts";
 import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
+import type { EndpointPauses } from "../upstream/endpoint-pauses.ts";
 import { requestTimeoutOf } from "../upstream/service-settings.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { explainUnroutable } from "../upstream/why-empty.ts";
@@ -59,6 +60,7 @@ export interface ProxiedRequestContext extends SentRequestContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly ejections: UnreachableEjector;
+  readonly pauses: EndpointPauses;
   readonly keys: AffinityKeys;
   readonly invalidResponses: InvalidResponseLog;
   /** Session affinity, used if the service's policy enables it. */
@@ -367,13 +369,13 @@ export class ProxiedRequest implements AttemptListener {
       this.#attemptEndsAtMs = Math.min(this.#deadlineAtMs, nowMs + handling.attemptTimeoutMs);
   }
 
-  /** Delays the current attempt while the last instance that could serve it is being replaced. */
-  #hold(service: UpstreamService, heldAtMs: number): void {
+  /** Delays the current attempt while its endpoint is paused, or the last instance that could serve it is being replaced. */
+  #hold(service: UpstreamService, heldAtMs: number, maxMs = this.#deadlineAtMs - heldAtMs): void {
     const { clock } = this.#context;
     const pauseMs = Math.floor(HOLD_PAUSE.minMs + HOLD_PAUSE.perRequestMs * service.heldCount);
     const { holdGeneration } = service;
     service.heldCount += 1;
-    clock.after(Math.min(pauseMs, Math.ceil(this.#deadlineAtMs - heldAtMs)), () => {
+    clock.after(Math.min(pauseMs, Math.ceil(maxMs)), () => {
       service.heldCount -= 1;
       const nowMs = clock.nowMs();
       // A request whose client has given up is never sent, because the client may already have repeated it.
@@ -387,11 +389,15 @@ export class ProxiedRequest implements AttemptListener {
         this.#failUnsent(service, why);
         return;
       }
+      const home = this.#home;
+      if (home && !(service.loadOf(home.endpoint.id) === home && service.takesSessions(home)))
+        this.#home = undefined;
       // Route again, because a fallback may have recovered, or the replacement may belong to another subset.
-      this.#service =
-        this.#routing?.rerouteForRetry(service, this.#tried ?? NOTHING_TRIED, nowMs) ?? service;
+      if (this.#home === undefined || this.#tried !== undefined)
+        this.#service =
+          this.#routing?.rerouteForRetry(service, this.#tried ?? NOTHING_TRIED, nowMs) ?? service;
       this.#setAttemptDeadline(this.#handling, nowMs);
-      this.#send(this.#service, nowMs);
+      this.#send(this.#service ?? service, nowMs);
     });
   }
 
@@ -484,8 +490,8 @@ export class ProxiedRequest implements AttemptListener {
       load = this.#chooseWithPort(service, nowMs) ?? load;
       target = this.#targetOf(service, load);
     }
+    const routed = this.#failover?.origin ?? service;
     if (load === undefined || target === undefined) {
-      const routed = this.#failover?.origin ?? service;
       if (this.#awaitsReplacement(routed)) return void this.#hold(routed, nowMs);
       const why =
         whyNoDestination(service, this.#route?.destination, load) ??
@@ -493,6 +499,8 @@ export class ProxiedRequest implements AttemptListener {
       this.#failUnsent(service, why);
       return;
     }
+    const waitMs = this.#context.pauses.waitMs(load, this.#startedAtMs, this.#deadlineAtMs, nowMs);
+    if (waitMs > 0) return void this.#hold(routed, nowMs, waitMs);
     // The attempt is counted before connecting, so that concurrent picks see the added load.
     this.#load = load;
     this.#attemptAtMs = nowMs;

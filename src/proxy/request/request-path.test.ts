@@ -436,3 +436,34 @@ test("a request waits for the last instance with its port, but not for an instan
     Array(2).fill(expect.stringContaining("new")),
   );
 });
+
+function paused() {
+  const setup = pathTo(0);
+  setup.service.update([
+    { ...endpointAtPort("old", 80), metadata: new Map([["weir-pause", "1"]]) },
+  ]);
+  const send = (): ScriptedExchange => {
+    const exchange = new ScriptedExchange([], "POST");
+    setup.path.handle(exchange);
+    return exchange;
+  };
+  return { ...setup, send };
+}
+
+test("a request waits for a paused instance's replacement, unless its caller is paused too", () => {
+  const { path, service, clock, send } = paused();
+  const outside = send();
+  clock.advance(400);
+  path.pauses.areIgnored = true;
+  expect(send().targets).toEqual([expect.stringContaining("old")]);
+  service.update([endpointAtPort("new", 81)]);
+  clock.advance(50);
+  expect(outside.targets).toEqual([expect.stringContaining("new")]);
+});
+
+test("a pause leaves a request a third of its timeout, and ends even if its label stays", () => {
+  const { clock, send } = paused();
+  const first = send();
+  clock.advance(15_000);
+  expect([first.timeouts, send().timeouts]).toEqual([[333], [1_000]]);
+});

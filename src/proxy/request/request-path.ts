@@ -23,6 +23,7 @@ import { InvalidResponseLog } from "../telemetry/invalid-responses.ts";
 import type { Tracer } from "../telemetry/request-trace.ts";
 import { portForNewConnection } from "../upstream/destination.ts";
 import type { UnreachableEjector } from "../upstream/ejections.ts";
+import { EndpointPauses } from "../upstream/endpoint-pauses.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { AffinityKeys } from "./affinity-key.ts";
 import { clientAddressOf, TrustedProxies } from "./client-address.ts";
@@ -104,6 +105,7 @@ export class OutboundRequestHandler
   readonly invalidResponses: InvalidResponseLog;
   readonly caller: () => string;
   readonly origins: RequestOriginResolver;
+  readonly pauses = new EndpointPauses();
   readonly keys = new AffinityKeys(this);
   readonly #table: ServiceLookup;
   readonly #ruled: RuleApplier;

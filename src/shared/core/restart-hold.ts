@@ -30,3 +30,12 @@ export function restartAnnouncement(holdMs: number, isBusy: boolean): string {
 export function isBusyBeforeRestart({ metadata }: Endpoint): boolean {
   return metadata.get(RESTART_HOLD_LABEL)?.endsWith(BUSY_SUFFIX) === true;
 }
+
+/**
+ * The label of an instance that asks callers to delay new requests, because it may have to stop while a service that it
+ * calls is being replaced. Its value identifies the pause.
+ */
+export const PAUSE_LABEL = "weir-pause";
+
+/** Equals the default request timeout, after which a longer pause would save no request. */
+export const MAX_PAUSE_MS = 15_000;

@@ -19,15 +19,21 @@ function grpcFrame(message) {
   return frame;
 }
 
-/** Serves HTTP, gRPC and a TCP echo. The path of an HTTP request is its duration in milliseconds. */
+/** Serves HTTP, gRPC and a TCP echo. The path of an HTTP request is its duration in milliseconds, and the services to pass it through. */
 function serve(service) {
   const answer = (body, headers) =>
     JSON.stringify({ service, version, body, host: hostname(), caller: headers["x-weir-caller"] });
   const serveHttp = async (request, response) => {
     const body = await text(request);
     if (body === "slow") print("a slow request has arrived");
-    await delay(Number(request.url.slice(1)));
-    response.end(answer(body, request.headers));
+    if (body === "stream") return response.write("open\n");
+    const [, durationMs, next, ...further] = request.url.split("/");
+    await delay(Number(durationMs));
+    if (next === undefined) return response.end(answer(body, request.headers));
+    return post([`${next}:8080`, durationMs, ...further].join("/"), body).then(
+      (got) => response.end(JSON.stringify(got)),
+      (error) => response.writeHead(502).end(error.message),
+    );
   };
   const serveGrpc = async (request, response) => {
     const body = (await buffer(request)).subarray(5).toString();

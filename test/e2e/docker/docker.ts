@@ -13,6 +13,7 @@ import {
   waitForInstances,
 } from "./guarantees.ts";
 import { CONTROL_PLANE, type Hosts, prepareHosts, type Shell } from "./hosts.ts";
+import { checkLinkedDeploys } from "./linked-deploys.ts";
 import { Load } from "./load.ts";
 
 const DEPLOYS = 20;
@@ -48,7 +49,6 @@ async function followPage({ example, second }: Hosts, say: Say): Promise<void> {
   const page = markedCodeBlocksIn("docs/tasks/docker.md", "docker");
   say("the page: one host");
   assert.match(await example.run(`${page.get("one-host")}`), /web called orders on/);
-  await example.run(`${page.get("deploy")}`);
   say(await example.run("docker compose -f weir.yaml exec -T server weir check"));
   await example.run(
     "nft delete table inet weir_docker; ip route del local 10.87.128.0/17 dev weir0 table local",
@@ -103,6 +103,7 @@ async function checkGuarantees(hosts: Hosts, say: Say): Promise<RunOutcome> {
   await hosts.example.run(
     `AGENT_TOKEN=$(weir token create ${services}) docker compose -f weir-secure.yaml up --wait agent`,
   );
+  await checkLinkedDeploys(hosts, say);
   await hosts.docker.run("docker compose up -d");
   for (const service of ["orders", "db"]) await waitForInstances(hosts, service);
   const load = new Load(hosts);

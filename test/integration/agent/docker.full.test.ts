@@ -8,7 +8,7 @@ import { openRegistrationFile } from "../../../src/apps/agent/docker/io/state-fi
 import { splitHostPort } from "../../../src/shared/core/host-port.ts";
 import { postFrom, resolveFrom } from "../../support/docker/container-calls.ts";
 import { aDockerHost } from "../../support/docker/docker-host.ts";
-import { RECORDING_TEXT } from "../../support/docker/fake-engine.ts";
+import { type FakeContainer, RECORDING_TEXT } from "../../support/docker/fake-engine.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -22,6 +22,12 @@ const SIGTERM = 15;
 
 const answers = (call: () => Promise<string>, expected: string): Promise<void> =>
   waitUntil(async () => expect(await call()).toBe(expected));
+
+function inProject(service: string, name: string, dependsOn = ""): Record<string, string> {
+  const compose = Object.entries({ project: "shop", service: name, depends_on: dependsOn });
+  const labels = compose.map(([key, value]) => [`com.docker.compose.${key}`, value]);
+  return Object.fromEntries([...labels, ["service", service]]);
+}
 
 describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
   test("resolves names in the caller's namespace, and identifies the caller by its current address", async () => {
@@ -126,12 +132,18 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     expect(rules()).toContain(address);
   });
 
-  test("restores its rules while Docker hangs", async () => {
-    const { engine, networkTool, rules } = await aDockerHost();
+  test("restores its rules and rereads the DNS servers while Docker hangs", async () => {
+    const outside = await aControlPlaneServer({ dns: `127.0.0.1:${await freePort()}` });
+    await registerEndpoint(outside.address, "a", 8080);
+    let servers: string[] = [];
+    const { engine, web, networkTool, rules } = await aDockerHost(() => servers);
+    await expect(resolveFrom(web, "orders.service.consul")).rejects.toThrow("ESERVFAIL");
+    servers = [outside.compatListeners.dns ?? ""];
     engine.faults.set("weir-mesh", "hang");
     await networkTool("nft", ["delete"]);
     // The limit ends before the request to Docker times out.
     await waitUntil(() => expect(rules()).toContain("dnat"), { timeoutMs: 25_000 });
+    expect(await resolveFrom(web, "orders.service.consul")).toBe("127.0.0.1");
   });
 
   test("keeps a container in the mesh across a restart after a rebuild has deleted its image", async () => {
@@ -285,13 +297,8 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     await stopped;
   });
 
-  test("keeps a service until the caller that the same deploy replaces has drained, and warns about depends_on", async () => {
-    const { cluster, engine, web, run, call, lists } = await aDockerHost();
-    const inProject = (service: string, name: string, dependsOn = "") => {
-      const compose = Object.entries({ project: "shop", service: name, depends_on: dependsOn });
-      const labels = compose.map(([key, value]) => [`com.docker.compose.${key}`, value]);
-      return Object.fromEntries([...labels, ["service", service]]);
-    };
+  test("keeps a service until the caller that the same deploy replaces has drained", async () => {
+    const { engine, web, run, call, lists } = await aDockerHost();
     const arrived = Promise.withResolvers<ServerResponse>();
     const called = await run("called", 3, { labels: inProject("staging/orders", "back") });
     const labels = inProject(
@@ -307,15 +314,6 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     const expected = "200 called spiffe://weir/ns/default/svc/orders";
     await answers(() => call(caller, "orders.staging.weir"), expected);
     await lists("caller healthy");
-    await waitUntil(async () => {
-      const check = await runWeirCheck(
-        "--server",
-        cluster.address,
-        "--identity",
-        cluster.operatorFolder,
-      );
-      expect(check.of("container-misconfigured")).toContain("depends_on for back,");
-    });
     const inFlight = call(web);
     const response = await arrived.promise;
     engine.container("new", 5, labels).play("create");
@@ -327,15 +325,82 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     await waitUntil(() => expect([caller.signals, called.signals]).toEqual([[SIGTERM], [SIGTERM]]));
   });
 
+  test.each(["replaced", "kept"])(
+    "pauses a dependent caller that is then %s, and loses no request",
+    async (fate) => {
+      const { cluster, engine, port, serve, web, run, call } = await aDockerHost();
+      const back = { ...inProject("staging/orders", "back"), port: String(port) };
+      const labels = inProject("orders", "front", "back:service_started:false");
+      const called = await run("called", 3, { labels: back });
+      const caller: FakeContainer = await run("caller", 4, {
+        labels,
+        listener: async ({ method }, response) =>
+          response.end(method === "POST" ? await call(caller, "orders.staging.weir") : ""),
+      });
+      await answers(() => call(web), "200 200 called spiffe://weir/ns/default/svc/orders");
+      const replacement = engine.container("new", 5, back);
+      await serve(replacement, port, (_, response) => response.end("new"));
+      replacement.play("create");
+      called.play("announceStop");
+      await waitUntil(() => expect(called.signals).toEqual([SIGTERM]));
+      called.play("exit", "remove");
+      const query = { namespace: "default", service: "orders", metadata: new Map() };
+      const isPaused = async (): Promise<boolean> =>
+        (await cluster.api().registry.listInstances(query)).instances.some(({ instance }) =>
+          instance.metadata.has("weir-pause"),
+        );
+      const held = call(web);
+      expect(await isPaused()).toBe(true);
+      if (fate === "replaced") {
+        caller.play("announceStop");
+        await waitUntil(() => expect(caller.signals).toEqual([SIGTERM]));
+        caller.play("exit", "remove");
+        await run("front", 6, { labels });
+      }
+      replacement.play("start", "healthy");
+      expect(await held).toBe(fate === "kept" ? "200 200 new" : `200 front ${AS_WEB}`);
+      expect(await isPaused()).toBe(false);
+    },
+  );
+
+  test("sends a first call that is held to the called port of the replacement", async () => {
+    const { web, run, serve, redirected, lists, port } = await aDockerHost();
+    const second = await freePort();
+    const labels = { port: `${port},${second}` };
+    const old = await run("old", 3, { labels });
+    await lists("old healthy");
+    old.play("announceStop");
+    await waitUntil(() => expect(old.signals).toEqual([SIGTERM]));
+    old.play("exit", "remove");
+    // The agent learns of this container after the removal, so only the control plane still knows the ports.
+    const caller = await run("caller", 5, { labels: { service: "staging/web" } });
+    await resolveFrom(caller, "web.weir");
+    const held = postFrom(web, redirected(await resolveFrom(web, "orders.weir"), second));
+    await serve(await run("new", 4, { labels }), second, (_, response) => response.end("second"));
+    expect(await held).toBe("200 second");
+  });
+
+  test("without a control plane, serves a restarted container, and does not deny that a service exists", async () => {
+    const { cluster, web, run, call } = await aDockerHost();
+    const container = await run("a", 3);
+    await answers(() => call(web), `200 a ${AS_WEB}`);
+    await cluster.stop();
+    container.play("exit");
+    await waitUntil(async () => expect(await call(web)).toMatch(/^50/));
+    container.play("start", "healthy");
+    await answers(() => call(web), `200 a ${AS_WEB}`);
+    await expect(resolveFrom(web, "billing.weir")).rejects.toThrow("ESERVFAIL");
+  });
+
   test("fails a held request if Compose starts the replacement only after the caller has exited", async () => {
     const { engine, web, run, call } = await aDockerHost();
-    const inProject = (service: string) => ({
+    const inShop = (service: string) => ({
       Config: { Labels: { "weir.mesh/service": service, "com.docker.compose.project": "shop" } },
     });
     const old = await run("old", 3);
     await answers(() => call(web), `200 old ${AS_WEB}`);
     const replacement = engine.container("new", 4, {});
-    [web.changes, replacement.changes] = [inProject("web"), inProject("orders")];
+    [web.changes, replacement.changes] = [inShop("web"), inShop("orders")];
     replacement.play("create");
     old.play("announceStop");
     await waitUntil(() => expect(old.signals).toEqual([SIGTERM]));
@@ -386,7 +451,7 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     const outside = await aControlPlaneServer({ dns: `127.0.0.1:${await freePort()}` });
     await registerEndpoint(outside.address, "a", 8080);
     const servers = [`127.0.0.1:${await freePort()}`, outside.compatListeners.dns ?? ""];
-    const { web, engine } = await aDockerHost(servers);
+    const { web, engine } = await aDockerHost(() => servers);
     const name = "orders.service.consul";
     expect(await resolveFrom(web, name)).toBe("127.0.0.1");
     await expect(resolveFrom(engine.container("host", 1, {}), name)).rejects.toThrow("EREFUSED");

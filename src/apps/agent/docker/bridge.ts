@@ -24,8 +24,8 @@ const CHECK_MS = 10_000;
 export interface BridgeOptions {
   /** Default: runs the host's `ip` and `nft`. */
   readonly networkTool?: NetworkTool;
-  /** The DNS servers for names outside the mesh. Default: the host's servers. */
-  readonly nameServers?: readonly string[];
+  /** Reads the DNS servers for names outside the mesh. Default: the host's servers. */
+  readonly nameServers?: () => readonly string[];
 }
 
 interface BridgeDependencies extends ContainerDependencies {
@@ -50,7 +50,7 @@ export async function openBridge(
   const { networkTool = runNetworkTool } = options;
   // Only a new resolver reads resolv.conf again, which DHCP or a VPN may have changed.
   const readNameServers = (): readonly string[] =>
-    options.nameServers ?? new Resolver().getServers();
+    options.nameServers?.() ?? new Resolver().getServers();
   let nameServers = readNameServers();
   const subnet = deps.config().docker;
   const dns = new ContainerDns({
@@ -58,6 +58,8 @@ export async function openBridge(
     nameServers: () => nameServers,
     serviceAt: (address) => identifyCaller(deps, address),
     addressOf: (service) => addresses.resolve(service),
+    isCurrent: (service) => addresses.isCurrent(service),
+    containerAt: (address) => containers.containerAt(address),
   });
   // The DNS port opens first, so that a second agent on the host fails before it changes the first agent's rules.
   await cleanup.open(

@@ -1,51 +1,103 @@
+import { isUsable } from "../../../balancing/core/candidates.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import type { DockerProblem } from "../../../shared/core/status-report.ts";
 import { pause } from "../../../shared/timing/pause.ts";
-import { type Container, SIGNAL } from "./core/container.ts";
-import { groupCallersFirst } from "./core/stop-order.ts";
+import type { Container } from "./core/container.ts";
+import { mayBeReplaced, servicesBetween } from "./core/deploy-group.ts";
+import { DeployPause } from "./deploy-pause.ts";
 import type { ContainerDependencies, ManagedContainer } from "./managed-container.ts";
 
-/** Compose handles services in parallel. It creates a caller's replacement, and stops the caller, at most this much later. */
-const CALLER_LAG_MS = { create: 1_500, stop: 5_000 };
+/** Compose handles independent services in parallel. It creates a caller's replacement at most this much later. */
+const CALLER_LAG_MS = 1_500;
 
+/** The time for callers to learn of a pause that the control plane has accepted. */
+const PROPAGATION_MS = 500;
+
+/** The longest wait for the responses of a paused group. It leaves 10 s of the default timeout for the replacements. */
+const MAX_SETTLING_MS = 5_000;
+
+/** How long the streams of a paused container may delay its stop, during which the whole group serves no request. */
+const PAUSED_STREAM_MS = 2_000;
+
+/** Requests are polled during a deploy, so that the request path needs no notifications. */
 const CHECK_MS = 50;
 
-/** The share of a container's drain time that it may spend on waiting for its callers. */
-const MAX_WAITING_SHARE = 0.8;
+/** The shares of a container's drain time after which it stops waiting for slow requests, and for its paused group. */
+const WAITING_SHARE = { slowRequests: 0.6, group: 0.8 };
 
 /**
  * Handles deploys that replace a service together with its caller. Compose starts no replacement until all replaced
- * containers of the project have exited, so holding cannot save the old caller's requests.
+ * containers of the project have exited, so requests must wait before they enter the old caller.
  */
 export class ComposeDeploys {
   readonly #deps: ContainerDependencies;
   readonly #containers: ReadonlyMap<string, ManagedContainer>;
+  /** By project. */
+  readonly #pauses = new Map<string, DeployPause>();
 
   constructor(deps: ContainerDependencies, containers: ReadonlyMap<string, ManagedContainer>) {
     this.#deps = deps;
     this.#containers = containers;
   }
 
-  /** Keeps a stopping container in service until the callers that the same deploy replaces have drained. */
+  /** Keeps a stopping container in service until no caller that the same deploy may replace needs it any more. */
   async waitForCallers(called: ManagedContainer, drainMs: number): Promise<void> {
-    const { clock } = this.#deps;
+    const { clock, config } = this.#deps;
+    const { project } = called.container;
+    if (project === undefined) return;
     const startMs = clock.nowMs();
-    const callers = this.#callersOf(called);
-    while (called.awaitsStopSignal) {
-      const waitedMs = clock.nowMs() - startMs;
-      const mayBeReplaced = ({ membership, isStopping }: ManagedContainer): boolean =>
-        waitedMs < CALLER_LAG_MS.create ||
-        (this.#containersOf(membership?.service, "created").length > 0 &&
-          (isStopping || waitedMs < CALLER_LAG_MS.stop));
-      const isNeeded = callers.some((one) => one.isRegistered && mayBeReplaced(one));
-      if (!isNeeded || waitedMs >= MAX_WAITING_SHARE * drainMs) return;
-      await pause(clock, CHECK_MS);
-    }
+    const lastMs = startMs + WAITING_SHARE.group * drainMs;
+    const waitWhile = async (isNeeded: () => boolean, untilMs: number): Promise<void> => {
+      while (called.awaitsStopSignal && clock.nowMs() < Math.min(untilMs, lastMs) && isNeeded())
+        await pause(clock, CHECK_MS);
+    };
+    await waitWhile(
+      () => !called.isPaused && this.#groupOf(called, () => true).length > 0,
+      startMs + CALLER_LAG_MS,
+    );
+
+    // Slow requests and streams get their time before the pause, while new requests are still served.
+    const slow = new Set(this.#groupAtRisk(called).flatMap((one) => one.openRequests()));
+    const isBusy = (one: ManagedContainer): boolean =>
+      one.openRequests().some((open) => slow.has(open) && (one.isStopping || !open.hasResponse));
+    await waitWhile(
+      () => !called.isPaused && this.#groupAtRisk(called).some(isBusy),
+      startMs + WAITING_SHARE.slowRequests * Math.min(drainMs, config().drainDeadline),
+    );
+
+    const group = this.#groupAtRisk(called);
+    if (group.length === 0 || !called.awaitsStopSignal || !this.#hasReplacement(called)) return;
+    this.#pause(project, group);
+    let knownAtMs = clock.nowMs() + PROPAGATION_MS;
+    await waitWhile(() => {
+      if (group.some((one) => one.awaitsConfirmation)) knownAtMs = clock.nowMs() + PROPAGATION_MS;
+      return clock.nowMs() < knownAtMs || group.some(owesResponse);
+    }, clock.nowMs() + MAX_SETTLING_MS);
+  }
+
+  /** Calls `cut` if only streams prolong the drain of a paused container. @returns a function that ends the watch */
+  watchDrain(draining: ManagedContainer, cut: () => void): () => void {
+    const { clock } = this.#deps;
+    const check = (): void => {
+      if (draining.isPaused && draining.openRequests().length > 0 && !owesResponse(draining)) cut();
+      else cancel = clock.after(CHECK_MS, check);
+    };
+    let cancel = clock.after(PAUSED_STREAM_MS, check);
+    return () => cancel();
+  }
+
+  /** Call after each change of a container. */
+  reviewPauses(): void {
+    for (const [project, paused] of this.#pauses)
+      paused.review(this.#inProject(project).filter((one) => one.container.state === "created"));
+  }
+
+  endPauses(): void {
+    for (const paused of this.#pauses.values()) paused.end();
   }
 
   /**
-   * Fails the held requests that delay the replacement for which they wait. Such a request would keep its caller
-   * draining until the timeout, and all replaced services would be down for that long.
+   * Fails the held requests that delay the replacement for which they wait. A pause cannot prevent the calls of
+   * background jobs. They would keep their caller running, and all replaced services down, until the timeout.
    */
   breakDeadlocks(isAgentStopping: boolean): void {
     const { proxies } = this.#deps;
@@ -58,37 +110,65 @@ export class ComposeDeploys {
           called.holdGeneration += 1;
   }
 
-  /** Reports `depends_on` between drained services. Compose then removes the called service before it stops the caller. */
-  problems(): DockerProblem[] {
-    const drained = [...this.#containers.values()].flatMap(({ container, isRegistered }) =>
-      isRegistered && container.stopSignal === SIGNAL.cont ? container : [],
+  #pause(project: string, group: readonly ManagedContainer[]): void {
+    const { clock, log } = this.#deps;
+    const added = group.filter(({ isPaused }) => !isPaused);
+    if (added.length === 0) return;
+    const paused =
+      this.#pauses.get(project) ?? new DeployPause(clock, () => this.#pauses.delete(project));
+    this.#pauses.set(project, paused);
+    for (const one of added) paused.add(one);
+    log.info(
+      { containers: added.map(({ container }) => container.name) },
+      "new requests to these containers wait until Compose starts its replacements",
     );
-    const services = new Set(drained.map((one) => `${one.project}/${one.composeService}`));
-    return drained.flatMap(({ name, project, dependsOn }) => {
-      const names = dependsOn
-        .filter((one) => services.has(`${project}/${one}`))
-        .sort()
-        .join(", ");
-      const description = `it has depends_on for ${names}, so a deploy that replaces both fails its last calls; remove that entry, or deploy one service at a time with --no-deps`;
-      return names === "" ? [] : { container: name, description, isBlocking: false };
-    });
+    this.reviewPauses();
   }
 
-  /** Omits the callers in a cycle with the service, because they would wait for each other. */
-  #callersOf({ membership, container: { project } }: ManagedContainer): ManagedContainer[] {
-    if (membership === undefined || project === undefined) return [];
-    const { proxies } = this.#deps;
-    const calls = new Map(
-      Array.from(proxies.all, ({ config: { program } }) => [
-        program,
-        proxies.calledBy(program).map(({ key }) => key),
-      ]),
+  /** Returns the containers whose requests would be lost if `called` stopped now. */
+  #groupAtRisk(called: ManagedContainer): ManagedContainer[] {
+    if (this.#hasOtherInstance(called)) return [];
+    if (!this.#hasReplacement(called))
+      return this.#groupOf(called, (one) => this.#hasReplacement(one));
+    const project = this.#inProject(called.container.project).map(({ container }) => container);
+    return this.#groupOf(called, ({ container }) => mayBeReplaced(container, project));
+  }
+
+  /** Returns the project's registered containers on the call paths from the selected containers to `called`. */
+  #groupOf(
+    { membership, container }: ManagedContainer,
+    isSelected: (one: ManagedContainer) => boolean,
+  ): ManagedContainer[] {
+    const registered = this.#inProject(container.project).filter((one) => one.isRegistered);
+    const byService = Map.groupBy(registered, (one) => one.membership?.service);
+    const callers = registered.filter(isSelected).map((one) => one.membership?.service);
+    const calls = this.#deps.proxies.callGraph(byService.keys());
+    return servicesBetween(callers, membership?.service, calls).flatMap(
+      (service) => byService.get(service) ?? [],
     );
-    const cycle = groupCallersFirst(calls).find((group) => group.includes(membership.service));
-    return [...calls]
-      .filter(([caller, called]) => called.includes(membership.service) && !cycle?.includes(caller))
-      .flatMap(([caller]) => this.#containersOf(caller, "running"))
-      .filter(({ container }) => container.project === project);
+  }
+
+  /** Whether local callers can use an instance outside the project, such as one on another host. */
+  #hasOtherInstance({ membership, container }: ManagedContainer): boolean {
+    const { proxies } = this.#deps;
+    const own = this.#inProject(container.project).map((one) => one.membership?.local?.instance.id);
+    return proxies.all
+      .flatMap(({ config }) => proxies.calledBy(config.program))
+      .filter(({ key }) => key === membership?.service)
+      .flatMap(({ candidates }) => candidates)
+      .some((load) => isUsable(load) && !own.includes(load.endpoint.id));
+  }
+
+  #hasReplacement({ membership, container: { project } }: ManagedContainer): boolean {
+    return this.#containersOf(membership?.service, "created").some(
+      ({ container }) => container.project === project,
+    );
+  }
+
+  #inProject(project: string | undefined): ManagedContainer[] {
+    return [...this.#containers.values()].filter(
+      ({ container }) => container.project === project && !container.isOneOff,
+    );
   }
 
   #blocksReplacement(caller: ServiceKey, called: ServiceKey, isAgentStopping: boolean): boolean {
@@ -110,4 +190,8 @@ export class ComposeDeploys {
         membership?.service === service && container.state === state && !container.isOneOff,
     );
   }
+}
+
+function owesResponse(container: ManagedContainer): boolean {
+  return container.openRequests().some(({ hasResponse }) => !hasResponse);
 }

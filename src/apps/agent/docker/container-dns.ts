@@ -5,6 +5,7 @@ import type { DnsAnswer } from "../../../shared/dns/core/dns-message.ts";
 import type { DnsHandler } from "../../../shared/dns/dns-listener.ts";
 import { type DnsQuery, parseDnsQuery } from "../../../shared/dns/dns-query.ts";
 import { encodeDnsResponse } from "../../../shared/dns/dns-response.ts";
+import { type Container, mayMeanOutsideName } from "./core/container.ts";
 import { type BridgeSubnet, isContainerAddress } from "./core/subnet.ts";
 import { forwardDnsQuery } from "./io/forward-dns.ts";
 
@@ -17,8 +18,11 @@ export interface ContainerDnsOptions {
   readonly nameServers: () => readonly string[];
   /** Returns the service of the container with this address. */
   serviceAt(address: string): Promise<ServiceKey | undefined>;
-  /** Returns `undefined` if the service does not exist. */
+  containerAt(address: string): Container | undefined;
+  /** Returns `undefined` if the service is unknown. */
   addressOf(service: ServiceKey): Promise<string | undefined>;
+  /** Whether an unknown service certainly does not exist. */
+  isCurrent(service: ServiceKey): boolean;
 }
 
 /** Answers the containers' queries for mesh names, and forwards all other queries. */
@@ -58,13 +62,19 @@ export class ContainerDns implements DnsHandler {
 
   /** After NXDOMAIN, the resolver tries the name without the search domain, which finds containers outside the mesh. */
   async #answer(query: DnsQuery, source: string): Promise<Buffer> {
-    const caller = await this.#options.serviceAt(source);
+    const { serviceAt, containerAt, addressOf, isCurrent } = this.#options;
+    const caller = await serviceAt(source);
     const called =
       caller && meshServiceOf(query.name.toLowerCase(), splitServiceKey(caller).namespace);
-    const ip =
-      called && (await this.#options.addressOf(serviceKey(called.namespace, called.service)));
-    if (!ip) return encode(query, "NXDOMAIN", MESH_DOMAIN);
-    return encode(query, "NOERROR", MESH_DOMAIN, query.type === "A" ? [{ type: "A", ip }] : []);
+    if (!called) return encode(query, "NXDOMAIN", MESH_DOMAIN);
+    const service = serviceKey(called.namespace, called.service);
+    const ip = await addressOf(service);
+    if (ip)
+      return encode(query, "NOERROR", MESH_DOMAIN, query.type === "A" ? [{ type: "A", ip }] : []);
+    const container = containerAt(source);
+    return isCurrent(service) || (container && mayMeanOutsideName(container, query.name))
+      ? encode(query, "NXDOMAIN", MESH_DOMAIN)
+      : encode(query, "SERVFAIL");
   }
 }
 

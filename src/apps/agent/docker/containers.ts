@@ -44,12 +44,14 @@ export class Containers {
     ) {
       this.#byId.delete(id);
       void known?.leave(0, { ...known.container, state: "exited", address: "" });
+      this.#deploys.reviewPauses();
       return;
     }
     if (known === undefined && this.#isLeaving) return;
     const managed = known ?? new ManagedContainer(container, this.#deps, this.#deploys);
     this.#byId.set(id, managed);
     void managed.update(container, signals);
+    this.#deploys.reviewPauses();
     if (container.address !== "") this.#byAddress.set(container.address, managed);
     for (const [resume, address] of this.#waiting) if (address === container.address) resume();
   }
@@ -81,6 +83,10 @@ export class Containers {
     return isSuccessor ? undefined : caller?.membership?.service;
   }
 
+  containerAt(address: string): Container | undefined {
+    return this.#byAddress.get(address)?.container;
+  }
+
   /** Returns the ports of each container of a service, including containers that are not running. */
   portsOf(service: ServiceKey): (readonly Port[])[] {
     const found: (readonly Port[])[] = [];
@@ -107,9 +113,7 @@ export class Containers {
   }
 
   problems(): DockerProblem[] {
-    return [...this.#byId.values()]
-      .flatMap(({ problems }) => problems)
-      .concat(this.#deploys.problems());
+    return [...this.#byId.values()].flatMap(({ problems }) => problems);
   }
 
   /** Applies the agent's current settings to all containers. */
@@ -124,6 +128,7 @@ export class Containers {
   /** Drains and deregisters all containers, which can still make calls. */
   async leave(): Promise<void> {
     this.#isLeaving = true;
+    this.#deploys.endPauses();
     const all = [...this.#byId.values()];
     const isTcp = ({ membership }: ManagedContainer): boolean =>
       membership?.local?.instance.ports.some(({ protocol }) => protocol === "tcp") === true;
@@ -136,14 +141,7 @@ export class Containers {
   async #leaveCallersFirst(leaving: readonly ManagedContainer[]): Promise<void> {
     const { clock, config, proxies } = this.#deps;
     const byService = Map.groupBy(leaving, ({ membership }) => membership?.service);
-    const groups = groupCallersFirst(
-      new Map(
-        Array.from(byService.keys(), (service) => [
-          service,
-          service ? proxies.calledBy(service).map(({ key }) => key) : [],
-        ]),
-      ),
-    );
+    const groups = groupCallersFirst(proxies.callGraph(byService.keys()));
     const { drainDeadline } = config();
     const endMs = clock.nowMs() + drainDeadline;
     // Each group has a reserved share of the deadline, which a stream in an earlier group cannot use up.

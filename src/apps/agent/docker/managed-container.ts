@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
+import type { OpenRequest } from "../../../proxy/request/inbound-path.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { DockerProblem } from "../../../shared/core/status-report.ts";
 import type { Log } from "../../../shared/log/log.ts";
@@ -32,12 +33,13 @@ export interface ContainerDependencies {
 
 interface StopOrder {
   waitForCallers(called: ManagedContainer, drainMs: number): Promise<void>;
+  watchDrain(draining: ManagedContainer, cut: () => void): () => void;
 }
 
 interface Registration {
   readonly proxy: ServiceProxy;
   readonly startedAtMs: number;
-  /** Aborts when the registered process has exited or lost its address. */
+  /** Aborts when the registered process has exited or lost its address, or when its drain is cut short. */
   readonly exited: AbortController;
   local: InboundInstance;
 }
@@ -53,6 +55,7 @@ export class ManagedContainer {
   readonly #steps = new SerialQueue();
   #signals: readonly SentSignal[] = [];
   #registration: Registration | undefined;
+  #paused: Registration | undefined;
   #labelProblem: string | undefined;
   #isLeaving = false;
   #maxDrainMs = Number.POSITIVE_INFINITY;
@@ -130,11 +133,10 @@ export class ManagedContainer {
       const drainMs = (): number =>
         (this.#stop()?.drainUntilMs ?? Number.POSITIVE_INFINITY) - clock.wallMs();
       if (this.awaitsStopSignal) await this.#order.waitForCallers(this, drainMs());
-      await known.proxy.withdraw(
-        known.local.key,
-        Math.min(drainMs(), this.#maxDrainMs),
-        known.exited.signal,
-      );
+      const unwatch = this.#order.watchDrain(this, () => known.exited.abort());
+      await known.proxy
+        .withdraw(known.local.key, Math.min(drainMs(), this.#maxDrainMs), known.exited.signal)
+        .finally(unwatch);
       this.#registration = undefined;
       this.#deps.registrations.changed();
     }
@@ -171,6 +173,25 @@ export class ManagedContainer {
     const isServing =
       this.container.address !== "" && !this.#isLeaving && this.#stop() === undefined;
     return isServing ? this.membership?.local : undefined;
+  }
+
+  /** Asks callers to delay new requests. @param id identifies the pause; `undefined` ends it */
+  setPause(id: string | undefined): void {
+    const registration = this.#paused ?? this.#registration;
+    registration?.proxy.setPause(registration.local.key, id);
+    this.#paused = id === undefined ? undefined : registration;
+  }
+
+  get isPaused(): boolean {
+    return this.#paused !== undefined;
+  }
+
+  openRequests(): OpenRequest[] {
+    return this.#registration?.proxy.openRequests(this.#registration.local.key) ?? [];
+  }
+
+  get awaitsConfirmation(): boolean {
+    return this.#registration?.proxy.awaitsConfirmation(this.#registration.local.key) === true;
   }
 
   get isRegistered(): boolean {

@@ -97,6 +97,12 @@ export class ServiceAddresses {
     return assignment.address;
   }
 
+  /** Whether a control plane currently confirms what the agent knows about a service. */
+  isCurrent(key: ServiceKey): boolean {
+    const { connection, table } = this.#options.plane;
+    return connection.isConnected && table.entry(key)?.origin === "live";
+  }
+
   /** Opens missing listeners, and frees the addresses of services that were deleted long ago. Never rejects. */
   async review(): Promise<void> {
     if (this.#isStopped) return;

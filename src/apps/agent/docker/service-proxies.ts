@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import type { LeaseIdentifier } from "../../../client/attach-source.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import { ProxyListener } from "../../../proxy/relay/proxy-listener.ts";
+import type { OpenRequest } from "../../../proxy/request/inbound-path.ts";
 import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
@@ -25,6 +26,7 @@ export class ServiceProxy implements ProgramSummary {
   readonly #runtime: ProcessRuntime;
   readonly #changes = new ChangeQueue();
   readonly #instances = new Map<string, InboundInstance>();
+  readonly #pausedKeys = new Set<string>();
   #cleanup = new CleanupStack();
   #opened: Promise<void> | undefined;
   #calls: ProxyListener | undefined;
@@ -68,6 +70,26 @@ export class ServiceProxy implements ProgramSummary {
       await this.running?.reload({ ...this.config, instances }, change);
       change.onCommit(() => this.#instances.set(local.key, local));
     });
+  }
+
+  /** Pauses or resumes an instance. While one is paused, the service's own calls pass through all pauses. */
+  setPause(key: string, id: string | undefined): void {
+    if (id === undefined) this.#pausedKeys.delete(key);
+    else this.#pausedKeys.add(key);
+    if (this.running === undefined) return;
+    const { plane, instances } = this.running.application.proxy;
+    plane.path.pauses.areIgnored = this.#pausedKeys.size > 0;
+    instances.setPause(key, id);
+  }
+
+  openRequests(key: string): OpenRequest[] {
+    return this.running?.application.proxy.instances.openRequests(key) ?? [];
+  }
+
+  /** Whether the control plane has yet to accept the latest change of an instance. */
+  awaitsConfirmation(key: string): boolean {
+    const views = this.running?.application.proxy.plane.instances() ?? [];
+    return views.some((view) => view.key === key && view.status === "sent");
   }
 
   /** Drains and deregisters an instance. See `LocalInstances.withdraw`. */
@@ -150,6 +172,13 @@ export class ServiceProxies {
     const table = this.#proxies.get(service)?.running?.application.proxy.plane.table;
     return [...(table?.upstreams() ?? [])].filter(
       ({ stats, heldCount }) => stats.begun + heldCount > 0,
+    );
+  }
+
+  /** Maps each service to the services that it has called. `undefined` stands for containers without a service. */
+  callGraph(services: Iterable<ServiceKey | undefined>): Map<ServiceKey | undefined, ServiceKey[]> {
+    return new Map(
+      Array.from(services, (one) => [one, one ? this.calledBy(one).map(({ key }) => key) : []]),
     );
   }
 

@@ -7,8 +7,9 @@ import type { DataPlane } from "../../../proxy/data-plane.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import type { InboundListenerSpec } from "../../../proxy/inbound-listener-spec.ts";
 import { InboundPorts } from "../../../proxy/inbound-ports.ts";
-import type { InboundPathOptions } from "../../../proxy/request/inbound-path.ts";
+import type { InboundPathOptions, OpenRequest } from "../../../proxy/request/inbound-path.ts";
 import { NOT_HTTP_LABEL, withAgentLabels } from "../../../shared/core/agent-labels.ts";
+import type { Port } from "../../../shared/core/instance.ts";
 import { speaksMeshTls, withMeshTlsMark } from "../../../shared/core/mesh-tls.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import {
@@ -16,6 +17,7 @@ import {
   type OutcomeCounts,
   REQUEST_OUTCOMES,
 } from "../../../shared/core/request-outcome.ts";
+import { PAUSE_LABEL } from "../../../shared/core/restart-hold.ts";
 import {
   describeMismatch,
   type ProtocolMismatch,
@@ -48,6 +50,9 @@ const MOVED_AFTER_MS = 1_000;
 /** Time to send an exited application's last responses. It is short, because another application may get its address. */
 const EXITED_GRACE_MS = 250;
 
+/** The number of withdrawn instances whose ports are remembered. */
+const MAX_WITHDRAWN = 256;
+
 export interface InstanceDependencies extends DrainDependencies, SetupCheckDependencies {
   readonly log: Log;
   /** Resolves an inbound address that the settings leave automatic. */
@@ -63,6 +68,7 @@ interface ServedInstance {
   readonly listeners: ListenerSet;
   readonly review: InstanceSetupChecker;
   hasExited?: boolean;
+  pauseId?: string | undefined;
 }
 
 export class LocalInstances {
@@ -75,6 +81,8 @@ export class LocalInstances {
   readonly #served = new Set<ServedInstance>();
   /** The request counts of removed instances, kept so that no counter decreases. */
   readonly #formerTotals = new Map<ServiceKey, OutcomeCounts>();
+  /** The inbound ports of withdrawn instances by key, oldest first. */
+  readonly #withdrawnPorts = new Map<string, readonly Port[]>();
   readonly #removals = new Set<Promise<void>>();
   readonly #timers = new Set<() => void>();
   #left: Promise<void> | undefined;
@@ -119,6 +127,20 @@ export class LocalInstances {
 
   mismatchOf(key: string): ProtocolMismatch | undefined {
     return this.#current.get(key)?.review.mismatch;
+  }
+
+  openRequests(key: string): OpenRequest[] {
+    return this.#withKey(key).flatMap(({ ports }) =>
+      ports.listeners.flatMap(({ handler }) => handler.openRequests),
+    );
+  }
+
+  /** Sets or removes the `PAUSE_LABEL` of a registered instance, which may be draining. */
+  setPause(key: string, id: string | undefined): void {
+    const served = this.#withKey(key).at(-1);
+    if (served === undefined || !this.#plane.instances().some((view) => view.key === key)) return;
+    served.pauseId = id;
+    this.#relabel(served);
   }
 
   /** Adds or removes the labels from which older replicas learn of protocol mismatches. */
@@ -178,6 +200,7 @@ export class LocalInstances {
     if (served === undefined) return;
     this.#current.delete(key);
     served.review.stop();
+    this.#rememberPorts(served);
     const drain = exited.aborted
       ? undefined
       : this.#drain(served.configured, drainMs, this.#config().restartHold ?? 0);
@@ -242,7 +265,8 @@ export class LocalInstances {
   ): Promise<ServedInstance> {
     const placed = await this.#deps.placeInstance(configured);
     const options = { ...this.#pathOptions, connectTimeoutMs: this.#config().timeouts.connect };
-    const ports = new InboundPorts(placed, options, this.#plane.security);
+    const former = this.#withdrawnPorts.get(configured.key);
+    const ports = new InboundPorts(placed, options, this.#plane.security, former);
     change.onRollback(() => ports.release());
     const listeners: ListenerSet = new ListenerSet(() =>
       served.hasExited ? EXITED_GRACE_MS : this.#config().closeTimeout,
@@ -275,6 +299,13 @@ export class LocalInstances {
     return served;
   }
 
+  #rememberPorts({ ports, listeners }: ServedInstance): void {
+    const { key, instance } = ports.instanceToRegister([...listeners.addresses.values()]);
+    this.#withdrawnPorts.delete(key);
+    const [oldest = key] = this.#withdrawnPorts.set(key, instance.ports).keys();
+    if (this.#withdrawnPorts.size > MAX_WITHDRAWN) this.#withdrawnPorts.delete(oldest);
+  }
+
   #update(local: InboundInstance): void {
     const served = this.#current.get(local.key);
     if (served === undefined) return;
@@ -295,7 +326,12 @@ export class LocalInstances {
     if (!isDeepStrictEqual(review.labels, former)) this.#relabel(served);
   }
 
-  #relabel({ configured: { key, instance, defaults }, placed, review }: ServedInstance): void {
+  #relabel({
+    configured: { key, instance, defaults },
+    placed,
+    review,
+    pauseId,
+  }: ServedInstance): void {
     const marked = speaksMeshTls(placed.instance)
       ? withMeshTlsMark(instance.metadata)
       : instance.metadata;
@@ -303,6 +339,7 @@ export class LocalInstances {
     const metadata = withAgentLabels(marked, {
       ...review.labels,
       [NOT_HTTP_LABEL]: mismatch && describeMismatch(mismatch),
+      [PAUSE_LABEL]: pauseId,
     });
     this.#plane.relabel(key, { defaults, instance: { ...instance, metadata } });
   }

@@ -1,6 +1,6 @@
 import { MESH_DOMAIN } from "../../../../routing/core/match.ts";
 import type { Port } from "../../../../shared/core/instance.ts";
-import { type Container, LABEL_PREFIX, SIGNAL } from "./container.ts";
+import { type Container, LABEL_PREFIX, ndotsOf, SIGNAL } from "./container.ts";
 import { NETWORK_NAME } from "./subnet.ts";
 
 /** Finds labels that the agent never sees, such as those with a misspelt prefix or under Compose's `deploy`. */
@@ -46,8 +46,7 @@ export function memberWarnings(
     (domain) => domain.toLowerCase().replace(/\.$/, "") === MESH_DOMAIN,
   );
   // With Docker's default of ndots:0, Docker answers a bare name before the search domain is tried.
-  const ndots = dnsOptions.findLast((option) => option.startsWith("ndots:")) ?? "ndots:0";
-  if (!isSearched || ndots === "ndots:0")
+  if (!isSearched || ndotsOf(dnsOptions) === 0)
     warnings.push(
       `its calls to service names without .${MESH_DOMAIN} can miss the agent; set dns_search: ${MESH_DOMAIN} and dns_opt: ["ndots:1"]`,
     );

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { aContainer } from "../../../../../test/support/docker/recorded-container.ts";
-import { type Container, findStop } from "./container.ts";
+import { type Container, findStop, mayMeanOutsideName } from "./container.ts";
 import { memberWarnings, missingLabelWarnings, spoofingWarnings } from "./container-warnings.ts";
 
 test.each<[string, Partial<Container>, number[], number | "none" | "no stop"]>([
@@ -60,4 +60,14 @@ test.each<[Partial<Container>, RegExp]>([
   [{ labels: {}, isOnBridge: false, sharesBridgeAddress: true }, /^$/],
 ])("the warning about missing labels for %j matches %s", (changes, expected) => {
   expect(missingLabelWarnings(aContainer(changes)).join()).toMatch(expected);
+});
+
+test.each<[string, Partial<Container>, boolean]>([
+  ["redis.weir", {}, false],
+  ["redis.weir", { hasOtherNetworks: true }, true],
+  ["redis.weir", { dnsSearch: ["weir", "example.com"] }, true],
+  ["orders.shop.weir", { hasOtherNetworks: true }, false],
+  ["example.com.weir", { dnsOptions: ["ndots:2"] }, true],
+])("%s from a container with %j may mean an outside name: %s", (name, changes, expected) => {
+  expect(mayMeanOutsideName(aContainer(changes), name)).toBe(expected);
 });

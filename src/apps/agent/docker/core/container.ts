@@ -10,6 +10,7 @@ export interface Container {
   /** Docker's view of the container. A running container without a health check is `healthy`. */
   readonly health: "starting" | "healthy" | "unhealthy" | "paused";
   readonly isOnBridge: boolean;
+  readonly hasOtherNetworks: boolean;
   /** Whether the container runs in the network namespace of another container that is on the bridge. */
   readonly sharesBridgeAddress: boolean;
   /** Whether `docker compose run` has created the container, with a copy of its service's labels. */
@@ -60,6 +61,24 @@ export function matchesListing(
     known.state !== "running" ||
     (known.health === listed.health && known.address === listed.address)
   );
+}
+
+/**
+ * Whether a query in the mesh's domain may be a resolver's first attempt at an outside name. Such a query must not get
+ * SERVFAIL, because musl then tries neither the other search domains nor the name itself.
+ */
+export function mayMeanOutsideName(
+  { hasOtherNetworks, dnsSearch, dnsOptions }: Container,
+  name: string,
+): boolean {
+  const typedDots = name.split(".").length - 2;
+  if (dnsSearch.length > 1) return true;
+  return typedDots === 0 ? hasOtherNetworks : typedDots < ndotsOf(dnsOptions);
+}
+
+/** Returns the number of dots from which a resolver tries a name before its search domains. Docker's default is 0. */
+export function ndotsOf(dnsOptions: readonly string[]): number {
+  return Number(dnsOptions.findLast((option) => option.startsWith("ndots:"))?.split(":")[1] ?? 0);
 }
 
 /** Replaces an unlimited grace period, which Docker writes as a negative number. */

@@ -5,12 +5,7 @@
 export function groupCallersFirst<Service>(
   calls: ReadonlyMap<Service, readonly Service[]>,
 ): Service[][] {
-  const reachable = new Map<Service, Set<Service>>();
-  for (const service of calls.keys()) {
-    const found = new Set([service]);
-    for (const one of found) for (const called of calls.get(one) ?? []) found.add(called);
-    reachable.set(service, found);
-  }
+  const reachable = new Map(Array.from(calls.keys(), (one) => [one, reachableFrom([one], calls)]));
   const reaches = (from: Service, to: Service): boolean => reachable.get(from)?.has(to) === true;
   const groups: Service[][] = [];
   let left = [...calls.keys()];
@@ -22,4 +17,14 @@ export function groupCallersFirst<Service>(
     left = left.filter((one) => !group.includes(one));
   }
   return groups;
+}
+
+/** Returns the given nodes of a directed graph, and all nodes to which they lead. */
+export function reachableFrom<Node>(
+  starts: readonly Node[],
+  edges: ReadonlyMap<Node, readonly Node[]>,
+): Set<Node> {
+  const found = new Set(starts);
+  for (const one of found) for (const next of edges.get(one) ?? []) found.add(next);
+  return found;
 }

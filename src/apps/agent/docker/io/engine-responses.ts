@@ -159,6 +159,9 @@ export function toContainer(
     startedAtMs: Date.parse(State.StartedAt),
     health: toHealth(State.Status, State.Health?.Status),
     isOnBridge: endpoint !== undefined,
+    hasOtherNetworks: Object.keys(NetworkSettings.Networks ?? {}).some(
+      (name) => name !== NETWORK_NAME,
+    ),
     sharesBridgeAddress:
       state === "running" && owner?.NetworkSettings.Networks?.[NETWORK_NAME] !== undefined,
     project: Config.Labels["com.docker.compose.project"],
