@@ -12,7 +12,7 @@ import { type ServiceKey, serviceKey, splitServiceKey } from "../shared/core/nam
 import type { LocalStatus } from "../shared/core/status-report.ts";
 import { VersionVector } from "../shared/core/version-vector.ts";
 import type { Destination } from "../shared/grpc/client/destination.ts";
-import { repeatEvery } from "../shared/timing/repeat.ts";
+import { repeatTogether } from "../shared/timing/repeat.ts";
 import { ReportBatcher } from "../telemetry/core/report-batcher.ts";
 import type { AgentTapRequest, AgentTapResponse } from "../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
@@ -268,7 +268,7 @@ export class EndpointWatch {
     // Subscribes to `*` after sending the resume tokens, because `*` covers every service that has no token.
     if (services.wantsAll) this.#stream?.subscribe(true, []);
     const beat = () => this.#stream?.heartbeat(++this.#beats);
-    this.#cancelBeat = repeatEvery(this.#options.clock, heartbeatIntervalMs, beat);
+    this.#cancelBeat = repeatTogether(this.#options.clock, heartbeatIntervalMs, beat);
   }
 
   #subscription(key: ServiceKey): ServiceSubscription {

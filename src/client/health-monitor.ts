@@ -24,6 +24,9 @@ const STARTING_INTERVAL_MS = 250;
 /** How long probes are ignored if they cannot be sent for lack of a socket. After that, they count as failures. */
 const UNSENT_GRACE_MS = 10_000;
 
+/** Probes at `healthyIntervalMs` run in this many batches per interval, so that an idle process wakes up rarely. */
+const STEADY_BATCHES = 10;
+
 export interface ProbePlan {
   readonly target: ProbeTarget;
   /** The time from the start of one probe to the start of the next. */
@@ -185,7 +188,12 @@ export class HealthMonitor {
   ): void {
     const { clock, random } = this.#options;
     const jittered = intervalMs * (1 - JITTER + 2 * JITTER * random());
-    const delayMs = Math.max(0, startedAtMs + jittered - clock.nowMs());
+    let dueMs = startedAtMs + jittered;
+    if (intervalMs === watched.plan.healthyIntervalMs) {
+      const stepMs = intervalMs / STEADY_BATCHES;
+      dueMs = Math.round(dueMs / stepMs) * stepMs;
+    }
+    const delayMs = Math.max(0, dueMs - clock.nowMs());
     watched.cancelTimer = clock.after(delayMs, () => this.#probe(instanceKey, watched));
   }
 }

@@ -3,7 +3,7 @@ import type { Health } from "../shared/core/instance.ts";
 import type { RegistrationId } from "../shared/core/names.ts";
 import { RESTART_HOLD_LABEL } from "../shared/core/restart-hold.ts";
 import type { Destination } from "../shared/grpc/client/destination.ts";
-import { repeatEvery } from "../shared/timing/repeat.ts";
+import { repeatTogether } from "../shared/timing/repeat.ts";
 import { PropagationTracker } from "./announcements.ts";
 import type {
   AttachNotice,
@@ -284,7 +284,7 @@ export class RegistrationClient {
   #scheduleBeat(): void {
     this.#cancelBeat();
     const everyMs = Math.max(MIN_BEAT_MS, this.#beatEveryMs);
-    this.#cancelBeat = repeatEvery(this.#options.clock, everyMs, () => this.#beat());
+    this.#cancelBeat = repeatTogether(this.#options.clock, everyMs, () => this.#beat());
   }
 
   #beat(): void {

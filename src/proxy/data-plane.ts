@@ -28,7 +28,7 @@ import type { FailoverReport, LocalStatus, SetupWarning } from "../shared/core/s
 import { VersionVector } from "../shared/core/version-vector.ts";
 import type { LocalNetwork } from "../shared/network/local-network-types.ts";
 import type { Prober, ViaAgentProber } from "../shared/probe/prober.ts";
-import { repeatEvery } from "../shared/timing/repeat.ts";
+import { repeatTogether } from "../shared/timing/repeat.ts";
 import type { RetriedSave } from "../shared/timing/retried-save.ts";
 import { foreignNamespaceWarning } from "./core/foreign-namespace.ts";
 import type { DataPlaneOptions } from "./data-plane-options.ts";
@@ -261,7 +261,7 @@ export class DataPlane {
     this.security?.start();
     this.#watch.start();
     this.#reviewNamespace();
-    this.#cancelTraffic = repeatEvery(clock, TRAFFIC_MS, () => {
+    this.#cancelTraffic = repeatTogether(clock, TRAFFIC_MS, () => {
       // Reset the counts even while disconnected, because old counts would not match the callers' current reports.
       const served = this.#options.takeServed?.() ?? [];
       const callers = this.security?.secondPassed() ?? [];

@@ -1,6 +1,8 @@
 import { isSameConnectionTarget } from "../../routing/core/same-place.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { hasHostAddressChanged } from "../../shared/network/host-lookup.ts";
+import { repeatTogether } from "../../shared/timing/repeat.ts";
+import { backgroundTimers } from "../../shared/timing/system-clock.ts";
 import type { EndpointConnection } from "./endpoint-connection.ts";
 
 export const SWEEP_INTERVAL_MS = 1_000;
@@ -24,12 +26,11 @@ export class PoolsByProcess<Pool extends ConnectionPool> {
   /** Pools of endpoints that have left, until their last request ends. */
   readonly #retired = new Set<Pool>();
   readonly #newPool: (target: AttemptTarget) => Pool;
-  readonly #sweeper: NodeJS.Timeout;
+  readonly #stopSweeps: () => void;
 
   constructor(newPool: (target: AttemptTarget) => Pool) {
     this.#newPool = newPool;
-    this.#sweeper = setInterval(() => this.#sweep(), SWEEP_INTERVAL_MS);
-    this.#sweeper.unref();
+    this.#stopSweeps = repeatTogether(backgroundTimers, SWEEP_INTERVAL_MS, () => this.#sweep());
   }
 
   /** Number of processes with open pools. */
@@ -78,7 +79,7 @@ export class PoolsByProcess<Pool extends ConnectionPool> {
   }
 
   destroy(): void {
-    clearInterval(this.#sweeper);
+    this.#stopSweeps();
     for (const pool of [...this.#pools.values()].flat().concat([...this.#retired])) pool.destroy();
     this.#pools.clear();
     this.#retired.clear();

@@ -5,6 +5,8 @@ import { errorMessage, MeshError, type MeshErrorCode } from "../core/mesh-error.
 import { quoteUntrusted } from "../core/text.ts";
 import { errorCodeAndMessage } from "../network/error-text.ts";
 import { closeIfLowOnFiles } from "../process/open-files.ts";
+import { repeatTogether } from "../timing/repeat.ts";
+import { systemClock } from "../timing/system-clock.ts";
 import type { ServerCertificates } from "../tls/certificates.ts";
 import { type AdmissionQueues, admitConnection, waitForEmptyAcceptQueue } from "./admission.ts";
 import { acquirePort, type SocketOptions } from "./bound-port.ts";
@@ -156,9 +158,14 @@ export function startTimeoutSweep(
   sweep: (elapsedMs: number) => void,
 ): () => void {
   const intervalMs = Math.min(1_000, shortestMs);
-  // Sweep after sockets are read. Otherwise, after a stall, a connection with an unread request would seem idle.
-  const timer = setInterval(() => setImmediate(sweep, intervalMs), intervalMs);
-  return () => clearInterval(timer);
+  let startMs = performance.now();
+  return repeatTogether(systemClock, intervalMs, () => {
+    // The first sweep may come early, and must not shorten a timeout.
+    const elapsedMs = Math.min(intervalMs, Math.ceil(performance.now() - startMs));
+    startMs = Number.NEGATIVE_INFINITY;
+    // Sweep after sockets are read. Otherwise, after a stall, a connection with an unread request would seem idle.
+    setImmediate(sweep, elapsedMs);
+  });
 }
 
 /** Creates a port's TCP or TLS server. Pass it connections that were accepted elsewhere by emitting `connection`. */

@@ -5,11 +5,11 @@ import { endpointAtPort, startProxy, startServer } from "../../support/proxy/pro
 
 test("an idle connection stays open slightly beyond the advertised keep-alive timeout, and is then closed", async () => {
   const server = await startServer((_request, response) => response.end());
-  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   const proxy = await startProxy([endpointAtPort("orders-0", server.port)]);
   onTestFinished(async () => {
-    await proxy.stop();
     vi.useRealTimers();
+    await proxy.stop();
     await server.stop();
   });
   const socket = connect(proxy.port, "127.0.0.1");

@@ -6,7 +6,7 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import { listenForDns } from "../../../shared/dns/dns-listener.ts";
 import { errorCodeAndMessage } from "../../../shared/network/error-text.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
-import { repeatEvery } from "../../../shared/timing/repeat.ts";
+import { repeatTogether } from "../../../shared/timing/repeat.ts";
 import type { ApplicationProxy } from "../application/open-application.ts";
 import { ServicePortManager } from "../application/service-ports.ts";
 import type { CacheDirectory } from "../runtime/io/state-directory.ts";
@@ -114,7 +114,7 @@ function keepChecking(
     if (found !== undefined && found !== problem && !isClosed) log.error({}, found);
     [problem, isChecking] = [found, false];
   };
-  cleanup.defer(repeatEvery(clock, CHECK_MS, () => void run()));
+  cleanup.defer(repeatTogether(clock, CHECK_MS, () => void run()));
   cleanup.defer(() => {
     isClosed = true;
   });

@@ -3,7 +3,7 @@
 import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import { type CleanupStack, startWithCleanup } from "../../../shared/process/cleanup-stack.ts";
-import { repeatEvery } from "../../../shared/timing/repeat.ts";
+import { repeatTogether } from "../../../shared/timing/repeat.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
 import { type ApplicationConfig, commandOnlySettings } from "../application/config.ts";
 import { type ApplicationProxy, openApplication } from "../application/open-application.ts";
@@ -202,7 +202,7 @@ async function serveContainers(
     options,
     cleanup,
   );
-  cleanup.defer(repeatEvery(clock, DEADLOCK_CHECK_MS, () => containers.breakDeadlocks()));
+  cleanup.defer(repeatTogether(clock, DEADLOCK_CHECK_MS, () => containers.breakDeadlocks()));
   // At a stop, all containers drain before any proxy closes, because a draining container may still make calls.
   cleanup.defer(() => follower.stop());
   cleanup.defer(() => proxies.close());
@@ -211,7 +211,7 @@ async function serveContainers(
     void proxies
       .closeUnused(containers.activeServices(), clock.nowMs())
       .catch((err: unknown) => log.error({ err }, "an unused proxy did not stop cleanly"));
-  cleanup.defer(repeatEvery(clock, SWEEP_MS, sweep));
+  cleanup.defer(repeatTogether(clock, SWEEP_MS, sweep));
   const hostProblems = (): string[] =>
     [...new Set([follower.problem, bridgeProblem()])].flatMap((one) => one ?? []);
   host.proxy.addStatus({
