@@ -467,3 +467,20 @@ test("a pause leaves a request a third of its timeout, and ends even if its labe
   clock.advance(15_000);
   expect([first.timeouts, send().timeouts]).toEqual([[333], [1_000]]);
 });
+
+test.each(["home", "other"])(
+  "a session waits for its paused instance, and then goes to %s",
+  (id) => {
+    const { build, service, clock } = pathTo(0, { session: "header:x-session" });
+    const [home, other] = [endpointAtPort("home", 80), endpointAtPort("other", 81)];
+    service.update([{ ...home, metadata: new Map([["weir-pause", "1"]]) }, other]);
+    const sessions = { endpointOf: () => service.loadOf("home"), begin: () => undefined };
+    const exchange = new ScriptedExchange([]);
+    build({ sessions: sessions as never }).handle(exchange);
+    clock.advance(400);
+    expect(exchange.targets).toEqual([]);
+    service.update(id === "home" ? [home, other] : [other]);
+    clock.advance(50);
+    expect(exchange.targets).toEqual([expect.stringContaining(id)]);
+  },
+);
