@@ -9,9 +9,6 @@ import type { ContainerDependencies, ManagedContainer } from "./managed-containe
 /** Compose handles independent services in parallel. It creates a caller's replacement at most this much later. */
 const CALLER_LAG_MS = 1_500;
 
-/** The time for callers to learn of a pause that the control plane has accepted. */
-const PROPAGATION_MS = 500;
-
 /** The longest wait for the responses of a paused group. It leaves 10 s of the default timeout for the replacements. */
 const MAX_SETTLING_MS = 5_000;
 
@@ -67,11 +64,10 @@ export class ComposeDeploys {
     const group = this.#groupAtRisk(called);
     if (group.length === 0 || !called.awaitsStopSignal || !this.#hasReplacement(called)) return;
     this.#pause(project, group);
-    let knownAtMs = clock.nowMs() + PROPAGATION_MS;
-    await waitWhile(() => {
-      if (group.some((one) => one.awaitsConfirmation)) knownAtMs = clock.nowMs() + PROPAGATION_MS;
-      return clock.nowMs() < knownAtMs || group.some(owesResponse);
-    }, clock.nowMs() + MAX_SETTLING_MS);
+    await waitWhile(
+      () => this.#pauses.get(project)?.checkPropagated() === false || group.some(owesResponse),
+      clock.nowMs() + MAX_SETTLING_MS,
+    );
   }
 
   /** Calls `cut` if only streams prolong the drain of a paused container. @returns a function that ends the watch */
