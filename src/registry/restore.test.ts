@@ -175,3 +175,18 @@ test.each(SIGNS_OF_LIFE)(
     expect(plane.replica.registry.find(aLeaseKey("c"))?.id).toBeUndefined();
   },
 );
+
+test("an imported instance keeps its whole lease after a restart, and does not delay settling", () => {
+  const store = new MemoryStore();
+  const clock = new FakeClock();
+  const metadata = new Map([["mirrored-from", "etcd:shop"]]);
+  const instance = { ...input("a").instance, metadata, leaseMs: 300_000 };
+  store.records = [{ instance, firstRegisteredHlc: 1_000, operatorRevision: 0, isDraining: false }];
+  const { discovery, registry } = aControlPlane(clock, { store, settleAfterMs: 30_000 });
+  clock.advance(30_000);
+  expect(discovery.isSettled).toBe(true);
+  clock.advance(269_000);
+  expect(registry.records.find(aLeaseKey("a"))?.endpoint.state).toBe("healthy");
+  clock.advance(10_000);
+  expect(registry.records.find(aLeaseKey("a"))?.endpoint.state).not.toBe("healthy");
+});

@@ -1,3 +1,4 @@
+import { MIRRORED_FROM_KEY } from "../shared/core/mirrored-instance.ts";
 import { serviceKey } from "../shared/core/names.ts";
 import { isPlausibleEpoch } from "../shared/core/origin.ts";
 import { hlcWallMs } from "./core/hlc.ts";
@@ -27,14 +28,19 @@ export function nextEpoch(loaded: LoadedState, wallMs: number): number {
   return now > last ? now : last + 1 + (now % EPOCH_SPREAD_MS);
 }
 
-/** The replica does not settle before the longest restored lease has passed. */
+/**
+ * The replica does not settle before the longest restored lease has passed. Imported instances do not count, because a
+ * mirror reconnects as quickly as an agent, and its long leases only cover its own outages.
+ */
 export function longestLeaseMs(loaded: LoadedState): number {
-  return loaded.records.reduce((longest, { instance }) => Math.max(longest, instance.leaseMs), 0);
+  return loaded.records
+    .filter(({ instance }) => !instance.metadata.has(MIRRORED_FROM_KEY))
+    .reduce((longest, { instance }) => Math.max(longest, instance.leaseMs), 0);
 }
 
 /**
  * Restores the last run's instances. Their leases run until the replica has settled, so that clients have
- * as much time to reconnect as agents.
+ * as much time to reconnect as agents, and at least for their full duration.
  *
  * @returns the number of restored instances.
  */
@@ -79,7 +85,8 @@ function restoreInstances(
     const key = serviceKey(namespace, service);
     const isUnowned = saved.isUnowned === true && registry.asksUnowned;
     const known = isUnowned ? registry.unowned.group : groups.get(leaseMs);
-    const group = known ?? new LeaseGroup<InstanceRecord>(leaseMs, "", settlesAtMs - leaseMs);
+    const heardAtMs = Math.max(time.nowMs, settlesAtMs - leaseMs);
+    const group = known ?? new LeaseGroup<InstanceRecord>(leaseMs, "", heardAtMs);
     if (known === undefined) groups.set(leaseMs, group);
     registry.merge(key, id, [processFromSnapshotRecord(registry.self, saved)], time, group);
     const record = registry.find({ service: key, instanceId: id, registrationId });
