@@ -2,6 +2,7 @@ import { choosePort } from "../../routing/core/port-choice.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { Address } from "../../shared/core/instance.ts";
 import { isForeignLoopback } from "../../shared/core/machine-tag.ts";
+import { isImportedTlsPort } from "../../shared/core/mirrored-instance.ts";
 import type { NameResolver } from "../../shared/network/name-resolver.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { HaproxyServer } from "./core/server.ts";
@@ -29,6 +30,20 @@ export function whyUnusableByHaproxy(
   if (address.kind === "unix") return "HAProxy is not given unix sockets";
   if (choosePort(ports, "http", port) === undefined) return `it has no port "${port}"`;
   return undefined;
+}
+
+/** Whether HAProxy would not start TLS for a port that accepts only TLS. */
+export function lacksTls(
+  endpoint: Endpoint,
+  portName: string | undefined,
+  serverOptions: string,
+): boolean {
+  const port = choosePort(endpoint.ports, "http", portName);
+  return (
+    port !== undefined &&
+    isImportedTlsPort(endpoint, port) &&
+    !serverOptions.split(/\s+/).includes("ssl")
+  );
 }
 
 export async function toHaproxyServer(

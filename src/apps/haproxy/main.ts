@@ -15,8 +15,6 @@ export interface HaproxySettings extends HaproxyOptions {
   readonly access: ControlPlaneAccessSettings;
   /** The `stats socket` of each HAProxy: a path, or `host:port`. */
   readonly sockets: readonly string[];
-  /** Options for each added server, in the syntax of a `server` line. */
-  readonly serverOptions: string;
   readonly logFormat: "auto" | "text" | "json" | "ecs";
 }
 

@@ -9,6 +9,7 @@ import { serverName } from "./core/server.ts";
 import { servingEndpoints } from "./core/serving-endpoints.ts";
 import {
   type HaproxyServerDeps,
+  lacksTls,
   toHaproxyServer,
   whyUnusableByHaproxy,
 } from "./endpoint-server.ts";
@@ -23,6 +24,7 @@ export interface ServedBackend {
 export interface ServedServiceOptions extends ServedBackend {
   /** The name of the instance port to use. Defaults to the port best suited to HTTP. */
   readonly port: string | undefined;
+  readonly serverOptions: string;
   readonly onPoll: () => void;
 }
 
@@ -38,6 +40,7 @@ export class HaproxyServiceSync {
   readonly #deps: ServedServiceDependencies;
   readonly #reconcilers: readonly BackendReconciler[];
   #cached: CachedService | undefined;
+  #hasReportedTls = false;
   #rules: ServiceRules | undefined;
 
   constructor(options: ServedServiceOptions, deps: ServedServiceDependencies) {
@@ -65,6 +68,7 @@ export class HaproxyServiceSync {
   /** @returns the updated endpoints that HAProxy cannot use */
   changed(cached: CachedService, updated: readonly Endpoint[]): RejectedEndpoint[] {
     this.#cached = cached;
+    this.#reportMissingTls(updated);
     for (const reconciler of this.#reconcilers) reconciler.changed();
     return updated.flatMap((endpoint) => {
       const reason = whyUnusableByHaproxy(endpoint, this.#options.port, this.#deps);
@@ -90,6 +94,18 @@ export class HaproxyServiceSync {
   requestsTo(endpoint: Endpoint): number {
     const name = serverName(endpoint);
     return this.#reconcilers.reduce((sum, reconciler) => sum + reconciler.requestsTo(name), 0);
+  }
+
+  /** Weir cannot add `ssl` itself: the backend may pass TLS through, and HAProxy loads no CA file for an added server. */
+  #reportMissingTls(updated: readonly Endpoint[]): void {
+    const { backend, port, serverOptions } = this.#options;
+    const endpoint = updated.find((one) => lacksTls(one, port, serverOptions));
+    if (endpoint === undefined || this.#hasReportedTls) return;
+    this.#hasReportedTls = true;
+    this.#deps.log.warn(
+      { backend, instance: endpoint.id },
+      'an imported instance accepts only TLS; set --server-options "ssl ca-file FILE", unless the backend passes TLS through',
+    );
   }
 
   async #wanted(): Promise<WantedServers> {

@@ -16,6 +16,8 @@ export interface HaproxyOptions {
   readonly backends: readonly ServedBackend[];
   /** The name of the instance port to use. Defaults to the port best suited to HTTP. */
   readonly port: string | undefined;
+  /** Options for each added server, in the syntax of a `server` line. */
+  readonly serverOptions: string;
 }
 
 export type HaproxyDependencies = ServedServiceDependencies &
@@ -37,7 +39,15 @@ export function startHaproxySync(options: HaproxyOptions, deps: HaproxyDependenc
   };
   const served = options.backends.map(
     (backend) =>
-      new HaproxyServiceSync({ ...backend, port: options.port, onPoll: reportIdle }, deps),
+      new HaproxyServiceSync(
+        {
+          ...backend,
+          port: options.port,
+          serverOptions: options.serverOptions,
+          onPoll: reportIdle,
+        },
+        deps,
+      ),
   );
   const byKey = Map.groupBy(served, ({ namespace, service }) => serviceKey(namespace, service));
   const backendsOf = (key: ServiceKey) => byKey.get(key) ?? [];

@@ -3,8 +3,16 @@ import { readFileSync } from "node:fs";
 import { createSecureServer } from "node:http2";
 import type { AddressInfo, Server } from "node:net";
 import { connect } from "node:net";
-import { createServer as createTlsServer, type TLSSocket } from "node:tls";
+import {
+  createServer as createTlsServer,
+  getCACertificates,
+  setDefaultCACertificates,
+  type TLSSocket,
+} from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
+import { ENTRY_FORMATS } from "../../../src/apps/mirror/core/entry-formats.ts";
+import { instancesToImport } from "../../../src/apps/mirror/core/mirrored-service.ts";
+import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
@@ -16,9 +24,9 @@ import { readUntilEnd } from "../../support/proxy/tcp-service.ts";
 
 const NAME = "api.example.com";
 
-function certified() {
+function certified(names = `DNS:${NAME}`) {
   const ca = new TestCa(scratchFolder());
-  const { cert, key } = ca.issue({ names: `DNS:${NAME}` });
+  const { cert, key } = ca.issue({ names });
   return { ca: ca.pem, pair: { cert: readFileSync(cert), key: readFileSync(key) } };
 }
 
@@ -81,4 +89,33 @@ test("BackendTls also applies to TCP connections and to the library's gRPC calls
   expect(String(await readUntilEnd(agent.connect().end("x")))).toBe("x");
   await aMesh(mesh.address);
   expect(await new EchoClient("weir:orders").say()).toBe("a");
+});
+
+test("an agent calls an imported TLS port over TLS without a BackendTls, and verifies its address", async () => {
+  const [right, wrong] = [certified("IP:127.0.0.1"), certified()];
+  const trusted = getCACertificates();
+  setDefaultCACertificates([right.ca, wrong.ca]);
+  onTestFinished(() => setDefaultCACertificates(trusted));
+  const server = createSecureServer({ ...wrong.pair, allowHTTP1: true }, (_, response) => {
+    response.end("secure");
+  });
+  const node = JSON.stringify({ address: "127.0.0.1", port: null, sslPort: await portOf(server) });
+  const folder = {
+    registry: "zookeeper",
+    path: "/shop",
+    mark: "weir:",
+    format: ENTRY_FORMATS.curator,
+  };
+  const [instance] = instancesToImport(
+    { ...folder, namespace: "default", service: "orders" },
+    [],
+    new Map([["a", node]]),
+  ).values();
+  const mesh = await aMeshWithIdentities();
+  mesh.plane.replica.register(aRegisterInput({ ...instance }));
+  const agent = await mesh.agent(undefined);
+  await agent.sees();
+  expect((await agent.ask()).body).toContain("ERR_TLS_CERT_ALTNAME_INVALID");
+  server.setSecureContext(right.pair);
+  expect(await agent.ask()).toMatchObject({ status: 200, body: "secure" });
 });

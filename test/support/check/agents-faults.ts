@@ -135,6 +135,15 @@ export const AGENT_FAULT_CASES: readonly CheckFaultCase[] = [
     mends: /weir agent/,
   },
   {
+    id: "xds-imported-tls",
+    change: called({
+      ports: [{ name: "grpcs", port: 443, protocol: "grpc" }],
+      metadata: new Map([["mirrored-from", "etcd:shop"]]),
+    }),
+    says: /accept only TLS: a\. Calls from py/,
+    mends: /TLS credentials/,
+  },
+  {
     id: "xds-no-session-filter",
     change: balanced("source_hash?session=cookie:home", ENVOY),
     says: /not keep sticky sessions for .*orders/,

@@ -82,7 +82,7 @@ export class CollectionTopic<Subscription> implements XdsTopic<Subscription> {
     const resources = new Map<string, XdsResource>();
     for (const member of members) {
       const name = memberName(this.name, member.id);
-      const basis = `${member.address.value} ${member.port} ${member.weight} ${member.isForSessions} ${member.isMarked}`;
+      const basis = `${member.address.value} ${member.port} ${member.weight} ${member.isForSessions} ${member.isMarked} ${member.isImportedTls}`;
       const known = this.#encodedFrom.get(name) === basis ? this.#log.get(name) : undefined;
       encodedFrom.set(name, basis);
       resources.set(name, known ?? this.#options.encode(name, member));

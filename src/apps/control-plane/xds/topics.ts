@@ -27,7 +27,7 @@ import {
 } from "./core/assignment.ts";
 import { splitClusterNames } from "./core/client-routes.ts";
 import { clusterProtocol } from "./core/cluster-protocol.ts";
-import { clusterTlsOf, reachableEndpoints } from "./core/cluster-tls.ts";
+import { clusterTlsOf, reachableEndpoints, withImportedTls } from "./core/cluster-tls.ts";
 import { collectionName, localityHash, parseCollectionName } from "./core/collection-name.ts";
 import type { XdsContent, XdsResource, XdsType } from "./core/resource.ts";
 import type { DrainingSessions } from "./draining-sessions.ts";
@@ -124,7 +124,8 @@ export class XdsTopics {
     const settings = () => {
       const endpoints = reachableEndpoints(view, this.#options.trust?.());
       const protocol = clusterProtocol(endpoints, port, view.defaults?.protocol);
-      const tls = clusterTlsOf(view, this.#options.trust?.());
+      const configured = clusterTlsOf(view, this.#options.trust?.());
+      const tls = withImportedTls(configured, endpoints, TRAFFIC[protocol], port);
       return { protocol, text: policyTextOf(view), hasSpare: hasSpareEndpoint(endpoints), tls };
     };
     const make = (client: XdsClientKind): TopicContent => {

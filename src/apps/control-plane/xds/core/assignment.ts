@@ -11,6 +11,7 @@ import { hash32 } from "../../../../shared/core/hash.ts";
 import type { Address, Locality } from "../../../../shared/core/instance.ts";
 import { speaksMeshTls } from "../../../../shared/core/mesh-tls.ts";
 import type { InstanceId, RegistrationId } from "../../../../shared/core/names.ts";
+import { needsImportedTls } from "./cluster-tls.ts";
 
 export interface EndpointGroup {
   /** Priorities are consecutive from 0, because clients reject a list with gaps. */
@@ -33,6 +34,8 @@ export interface GroupMember {
   readonly isForSessions?: boolean;
   /** Whether the endpoint accepts mutual TLS. */
   readonly isMarked?: boolean;
+  /** Whether the port accepts only TLS, according to an external registry. */
+  readonly isImportedTls?: boolean;
 }
 
 export interface AssignmentRules {
@@ -152,7 +155,8 @@ function memberOf(endpoint: Endpoint, rules: AssignmentRules): GroupMember | und
     port: port.port,
     weight: Math.max(1, endpoint.weight),
   };
-  return speaksMeshTls(endpoint) ? { ...member, isMarked: true } : member;
+  if (speaksMeshTls(endpoint)) return { ...member, isMarked: true };
+  return needsImportedTls(endpoint, port) ? { ...member, isImportedTls: true } : member;
 }
 
 /**

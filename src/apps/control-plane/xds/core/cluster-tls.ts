@@ -1,6 +1,8 @@
+import { choosePort, type TrafficKind } from "../../../../routing/core/port-choice.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
-import type { Address } from "../../../../shared/core/instance.ts";
+import type { Address, Port } from "../../../../shared/core/instance.ts";
 import { speaksMeshTls } from "../../../../shared/core/mesh-tls.ts";
+import { isImportedTlsPort } from "../../../../shared/core/mirrored-instance.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
 import type { DeliveredResource } from "../../../../shared/core/resource.ts";
 import { serviceSpiffeId } from "../../../../shared/core/spiffe-id.ts";
@@ -21,6 +23,8 @@ export interface ClusterTls {
   readonly isMutualOnly: boolean;
   /** The TLS settings for endpoints that do not accept the mesh's mutual TLS. */
   readonly backend: BackendTls | undefined;
+  /** The TLS settings for imported TLS ports, unless `backend` covers them. */
+  readonly imported?: BackendTls | undefined;
 }
 
 export interface ServiceTlsInputs {
@@ -41,6 +45,26 @@ export function clusterTlsOf(
   if (trust === undefined) return { serverId: undefined, isMutualOnly: false, backend };
   const isMutualOnly = unmarked.length === 0 || requiresMeshTls(service, trust);
   return { serverId: serviceSpiffeId(trust.trustDomain, service.key), isMutualOnly, backend };
+}
+
+/** Whether Envoy starts TLS itself. At a TCP port, Envoy may be passing its caller's own TLS connection through. */
+export function needsImportedTls(endpoint: Endpoint, port: Port | undefined): boolean {
+  return port !== undefined && port.protocol !== "tcp" && isImportedTlsPort(endpoint, port);
+}
+
+/** Adds the settings for the cluster's imported TLS ports, which are verified as agents verify them. */
+export function withImportedTls(
+  tls: ClusterTls,
+  endpoints: readonly Endpoint[],
+  traffic: TrafficKind,
+  port: string | undefined,
+): ClusterTls {
+  if (tls.backend !== undefined || traffic === "tcp") return tls;
+  const secure = endpoints.filter((one) =>
+    needsImportedTls(one, choosePort(one.ports, traffic, port)),
+  );
+  if (secure.length === 0) return tls;
+  return { ...tls, imported: { names: namesOf(secure.map((one) => one.address)), ca: undefined } };
 }
 
 /** Returns the endpoints to send to a client, which excludes plaintext endpoints if mutual TLS is required. */

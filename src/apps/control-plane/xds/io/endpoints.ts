@@ -6,7 +6,7 @@ import {
 } from "../../../../gen/envoy/config/endpoint/v3/endpoint.ts";
 import type { EndpointGroup, GroupMember } from "../core/assignment.ts";
 import { ADS_CONFIG_SOURCE } from "./config-source.ts";
-import { MESH_TLS_ENDPOINT_METADATA } from "./transport-socket.ts";
+import { IMPORTED_TLS_ENDPOINT_METADATA, MESH_TLS_ENDPOINT_METADATA } from "./transport-socket.ts";
 
 /** @param collectionOf returns the name of a group's member collection; if omitted, members are listed inline */
 export function encodeEndpoints(
@@ -36,6 +36,7 @@ function memberToWire({
   weight,
   isForSessions,
   isMarked,
+  isImportedTls,
 }: GroupMember): LbEndpoint {
   const address =
     kind === "unix"
@@ -44,10 +45,11 @@ function memberToWire({
           $case: "socketAddress" as const,
           value: { address: value, portSpecifier: { $case: "portValue" as const, value: port } },
         };
+  const imported = isImportedTls ? IMPORTED_TLS_ENDPOINT_METADATA : undefined;
   return {
     hostIdentifier: { $case: "endpoint", value: { address: { address } } },
     healthStatus: isForSessions ? HealthStatus.DRAINING : HealthStatus.UNKNOWN,
-    metadata: isMarked ? MESH_TLS_ENDPOINT_METADATA : undefined,
+    metadata: isMarked ? MESH_TLS_ENDPOINT_METADATA : imported,
     loadBalancingWeight: weight,
   };
 }

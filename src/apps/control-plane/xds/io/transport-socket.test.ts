@@ -110,3 +110,27 @@ test("Envoy verifies an HTTPS backend by its name, also in strict mode", () => {
     matchTypedSubjectAltNames: [{ matcher: { matchPattern: { value: "api.test" } } }],
   });
 });
+
+test.each([
+  ["grpc", true],
+  ["tcp", false],
+])("Envoy starts TLS for an imported TLS port with the protocol %s: %s", (protocol, isTls) => {
+  const metadata = new Map([["mirrored-from", "etcd:shop"]]);
+  const instances = ["grpcs", "grpc"].map((name) => ({
+    metadata,
+    ports: [{ name, port: 443, protocol }],
+  }));
+  const proxy = aClient(withOrders("permissive", ...instances).plane, "envoy");
+  const { transportSocket, transportSocketMatches } = clusterOf(proxy);
+  const [group] = ClusterLoadAssignment.decode(last(proxy, "endpoints")).endpoints;
+  const checks = group?.lbEndpoints.map((one) => {
+    const mark = one.metadata?.filterMetadata.get("envoy.transport_socket_match")?.["weir-tls"];
+    const found = transportSocketMatches.find(({ match }) => match?.["weir-tls"] === mark);
+    return tlsOf(found?.transportSocket ?? transportSocket)?.commonTlsContext?.validationContextType
+      ?.value;
+  });
+  const check = {
+    matchTypedSubjectAltNames: [{ matcher: { matchPattern: { value: "10.0.0.1" } } }],
+  };
+  expect(checks).toMatchObject([isTls ? check : undefined, undefined]);
+});

@@ -29,6 +29,13 @@ export const MESH_TLS_ENDPOINT_METADATA: Metadata = {
   filterMetadata: new Map([["envoy.transport_socket_match", MARK]]),
 };
 
+const IMPORTED_MARK = { [MESH_TLS_MARK.key]: "imported" };
+
+/** The endpoint metadata that selects the cluster's transport socket for imported TLS ports. */
+export const IMPORTED_TLS_ENDPOINT_METADATA: Metadata = {
+  filterMetadata: new Map([["envoy.transport_socket_match", IMPORTED_MARK]]),
+};
+
 /** The CA bundle's path in the official Envoy images. Envoy cannot query the system's trust store. */
 const SYSTEM_CA_FILE = "/etc/ssl/certs/ca-certificates.crt";
 
@@ -100,11 +107,15 @@ export function grpcTransportSockets(tls: ClusterTls | undefined): Sockets {
 
 /** Envoy selects a transport socket per endpoint. */
 export function envoyTransportSockets(tls: ClusterTls | undefined, protocol: Protocol): Sockets {
-  if (tls === undefined || (tls.serverId ?? tls.backend) === undefined) return NONE;
+  if (tls === undefined || (tls.serverId ?? tls.backend ?? tls.imported) === undefined) return NONE;
   const marked = tls.serverId === undefined ? PLAINTEXT : mutualSocket(tls.serverId, protocol);
+  const imported = tls.imported && backendSocket(tls.imported, protocol);
   return {
     transportSocket: tls.backend && backendSocket(tls.backend, protocol),
-    transportSocketMatches: [{ name: "mesh", match: MARK, transportSocket: marked }],
+    transportSocketMatches: [
+      { name: "mesh", match: MARK, transportSocket: marked },
+      ...(imported ? [{ name: "imported", match: IMPORTED_MARK, transportSocket: imported }] : []),
+    ],
   };
 }
 
