@@ -64,6 +64,8 @@ export interface WatchedServices {
 
 export interface InFlightRequestSource {
   inFlightOf(key: ServiceKey, endpoint: Endpoint): number;
+  /** Explains a count that does not stand for requests. */
+  reasonOf?(key: ServiceKey, endpoint: Endpoint): string | undefined;
   /** Returns the endpoints that were removed from a service but still have requests in flight. Default: none. */
   retiredOf?(key: ServiceKey): readonly Endpoint[];
   /** Resolves when routing uses the current endpoints, so that the update can be acknowledged. Default: at once. */
@@ -385,7 +387,8 @@ export class EndpointWatch {
     const reports = draining.map((endpoint) => {
       const count = this.#inFlightOf(key, endpoint);
       this.#reported.set(endpoint.registrationId, count);
-      return reportOf(key, endpoint, count);
+      const reason = this.#options.requests?.reasonOf?.(key, endpoint);
+      return { ...reportOf(key, endpoint, count), ...(reason && { reason }) };
     });
     this.#stream?.reportInFlight(reports);
   }

@@ -6,6 +6,7 @@ import type {
 } from "../discovery/core/update.ts";
 import type { LimitDemand, LimitShares } from "../routing/core/limits/limit-spec.ts";
 import type { Locality } from "../shared/core/instance.ts";
+import type { MirrorTask } from "../shared/core/mirror-task.ts";
 import type { StatusReport } from "../shared/core/status-report.ts";
 import type { OriginPosition } from "../shared/core/version-vector.ts";
 import type { Destination, ReplicaAddress } from "../shared/grpc/client/destination.ts";
@@ -33,6 +34,7 @@ export interface AgentHello {
   readonly gatewayRoute?: string;
   /** Present if the agent supports taps. `served` lists the services for which it accepts inbound requests. */
   readonly taps?: { readonly served: readonly string[] } | undefined;
+  readonly mirror?: MirrorTask | undefined;
   /** The latest replication positions that the agent received from any replica; absent if it has none. */
   readonly seen?: readonly OriginPosition[];
 }

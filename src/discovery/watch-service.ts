@@ -1,6 +1,7 @@
 import type { LimitDemand, LimitShares } from "../routing/core/limits/limit-spec.ts";
 import type { Locality, Metadata } from "../shared/core/instance.ts";
 import type { MeshError } from "../shared/core/mesh-error.ts";
+import type { MirrorTask } from "../shared/core/mirror-task.ts";
 import type { StatusReport } from "../shared/core/status-report.ts";
 import type { OriginPosition } from "../shared/core/version-vector.ts";
 import type { ReplicaAddress } from "../shared/grpc/client/destination.ts";
@@ -62,6 +63,7 @@ export interface WatchHello {
   readonly gatewayRoute?: string;
   /** The services for which the agent accepts inbound requests, as `NAMESPACE/SERVICE`. */
   readonly served?: readonly string[];
+  readonly mirror?: MirrorTask | undefined;
   /** The agent's authenticated SPIFFE ID. */
   readonly identity?: string;
   /** The `host:port` that the agent connects from. */

@@ -38,7 +38,15 @@ interface Wait {
   readonly check: () => void;
 }
 
+/** Roles that a connected agent must fill before a drain is safe, however long the role has been vacant. */
+export interface RequiredAgents {
+  /** Returns each role of the service as a disconnected agent. */
+  of(service: ServiceKey): PendingAgent[];
+  isFilledBy(requiredId: string, agentId: string): boolean;
+}
+
 export interface DrainWaiterOptions {
+  readonly required: RequiredAgents;
   readonly clock: Clock;
   readonly discovery: Discovery;
   readonly registry: Registry;
@@ -74,7 +82,11 @@ export class DrainWaiter {
     const pending =
       "resource" in question ? this.#undelivered(question) : this.#undrained(question, agents);
     const backAgentIds = lostAgentIds.filter((lostId) =>
-      agents.some((agent) => agent.agentId === lostId && agent.lostForMs === undefined),
+      agents.some(
+        ({ agentId, lostForMs }) =>
+          lostForMs === undefined &&
+          (agentId === lostId || this.#options.required.isFilledBy(lostId, agentId)),
+      ),
     );
     return { pending, moreCount: 0, agentCount: agents.length, backAgentIds };
   }
@@ -87,7 +99,6 @@ export class DrainWaiter {
     const { clock, peers, replicaId, standIns } = this.#options;
     const startedMs = clock.nowMs();
     const polls = new PeerDrainPoller(peers, replicaId, clock);
-    let lostAgentIds: readonly string[] = [];
     const confirmation = new StandInConfirmation(
       async () => ("resource" in question ? undefined : standIns.confirm(question)),
       clock,
@@ -97,6 +108,7 @@ export class DrainWaiter {
       lostAgentIds,
       standIn: confirmation.target,
     });
+    let lostAgentIds: readonly string[] = this.#requiredFor(question).map(({ agentId }) => agentId);
     let waitMs = FIRST_RECHECK_MS;
     return new Promise((resolve) => {
       let cancelTimer: (() => void) | undefined;
@@ -186,6 +198,10 @@ export class DrainWaiter {
     return discovery.isSettled ? 0 : Math.max(1, settlesAtMs - clock.nowMs());
   }
 
+  #requiredFor(question: DrainQuestion | DeliveryQuestion): PendingAgent[] {
+    return "resource" in question ? [] : this.#options.required.of(question.service);
+  }
+
   #verdict(question: PendingAgentsQuery, polls: PeerDrainPoller): ReturnType<typeof drainVerdict> {
     const own = this.answer(question);
     const { peers, replicaId } = this.#options;
@@ -195,8 +211,10 @@ export class DrainWaiter {
       detail:
         "this replica hears too few others to know their agents; ask again when the network between them works",
     };
-    const pending = peers.isIsolated ? [...own.pending, isolated] : own.pending;
-    return drainVerdict({ ...own, pending }, polls.reports());
+    const required = this.#requiredFor(question);
+    const pending = [...required, ...own.pending, ...(peers.isIsolated ? [isolated] : [])];
+    const agentCount = own.agentCount + required.length;
+    return drainVerdict({ ...own, pending, agentCount }, polls.reports());
   }
 
   /**

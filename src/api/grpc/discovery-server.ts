@@ -183,7 +183,8 @@ export class WatchStream extends WatchWriter implements StreamListener<WatchRequ
       throw new MeshError("PROTOCOL_VIOLATION", "`hello` came twice on one Watch stream");
     }
     const isDataPlane = hello.role === WatcherRole.WATCHER_ROLE_DATA_PLANE;
-    this.confirmsHalfClose = isDataPlane;
+    // A cancelled stream must not pass for the goodbye of an agent, or of a finished removal.
+    this.confirmsHalfClose = isDataPlane || hello.mirror !== undefined;
     this.readsSharesStatus = hello.capabilities.includes("status");
     this.#session = this.watches.open(
       this.#caller,
@@ -199,6 +200,7 @@ export class WatchStream extends WatchWriter implements StreamListener<WatchRequ
         meshMetricsAddress: hello.meshMetricsAddress.slice(0, 300),
         gatewayRoute: hello.gatewayRoute.slice(0, 300),
         served: hello.servedServices.slice(0, MAX_SERVED).filter((key) => SERVICE_KEY.test(key)),
+        mirror: hello.mirror,
         ...simpleModeFromWire(hello.simple, "hello.simple"),
       },
       this,

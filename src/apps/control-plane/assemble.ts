@@ -39,6 +39,7 @@ import type { StateFilesCopy } from "./backup/backup-service.ts";
 import { MeshEvents } from "./events/mesh-events.ts";
 import { assembleFeatures, RESOURCE_KINDS } from "./features.ts";
 import { LimitDivider } from "./limits/limit-divider.ts";
+import { MirrorRecords } from "./mirrors/mirror-records.ts";
 import { POLICY } from "./policies/policy-kind.ts";
 import { RegistryReplica } from "./registry-replica.ts";
 import { ResourceDelivery } from "./resources/delivery.ts";
@@ -170,9 +171,11 @@ export function assembleReplica(
   const operatorDrains = new DrainRecorder(registry, peers);
   const { records } = registry;
   const waits = { clock, discovery, registry: records, replicaId, settlesAtMs, peers, delivery };
+  const mirrors = new MirrorRecords({ resources, delivery, clock, log });
   const drains = new DrainWaiter({
     ...waits,
     standIns: features.standIns,
+    required: mirrors,
     allowedEndpoints: (view) => transportRulesOf(view.resources, options.trust?.()?.mode).isAllowed,
   });
   const operations = { registry, sessions, discovery, renewals, operatorDrains, drains };
@@ -187,6 +190,7 @@ export function assembleReplica(
     events,
     traffic,
     limits,
+    mirrors,
     watches,
     resources,
     delivery,

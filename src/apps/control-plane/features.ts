@@ -9,6 +9,7 @@ import type { ServerConfig } from "./config.ts";
 import { gateways } from "./gateways/feature.ts";
 import { identity } from "./identity/feature.ts";
 import { limits } from "./limits/feature.ts";
+import { mirrors } from "./mirrors/feature.ts";
 import { ownNats } from "./own-nats/feature.ts";
 import { policies } from "./policies/feature.ts";
 import { regions } from "./regions/feature.ts";
@@ -74,6 +75,7 @@ const FEATURES = {
   rollouts,
   regions,
   regionTrust,
+  mirrors,
   xds,
   backups,
   gateways,

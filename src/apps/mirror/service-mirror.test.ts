@@ -9,7 +9,7 @@ import { withAgentLabels } from "../../shared/core/agent-labels.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { ClientCacheWait } from "./client-cache-wait.ts";
 import { ENTRY_FORMATS } from "./core/entry-formats.ts";
-import { instancesToImport } from "./core/mirrored-service.ts";
+import { FORBIDDEN_VALUE, instancesToImport } from "./core/mirrored-service.ts";
 import { ServiceMirror, type ServiceMirrorOptions } from "./service-mirror.ts";
 
 const SERVING: Endpoint = {
@@ -19,10 +19,19 @@ const SERVING: Endpoint = {
   operatorRevision: 0,
 };
 const DRAINING: Endpoint = { ...SERVING, state: "draining" };
+const OTHER: Endpoint = {
+  ...SERVING,
+  id: "b" as Endpoint["id"],
+  registrationId: "other" as Endpoint["registrationId"],
+  address: { kind: "ip", value: "127.0.0.2" },
+};
 
 /** A mirror whose writes reach `entries` at once, but which sees them only after `list`. */
 function aMirror(
-  options: Partial<ServiceMirrorOptions> & { clientCacheMs?: number | undefined } = {},
+  options: Partial<ServiceMirrorOptions> & {
+    clientCacheMs?: number | undefined;
+    isFormatGiven?: boolean;
+  } = {},
   format = ENTRY_FORMATS.curator,
 ) {
   const clock = new FakeClock();
@@ -42,6 +51,7 @@ function aMirror(
       registry: "zookeeper",
       mark: "weir:",
       format,
+      isFormatGiven: options.isFormatGiven ?? false,
     },
     direction: "to",
     isRemoval: false,
@@ -91,7 +101,7 @@ test.each([
 );
 
 test("a drain is held while the registry is unknown or forbidden, or has the application's own entry", async () => {
-  const { mirror, entries, list, isHeldAfter } = aMirror();
+  const { mirror, entries, list, isHeldAfter } = aMirror({ isFormatGiven: true });
   mirror.endpointsChanged([DRAINING]);
   expect(isHeldAfter(100_000)).toBe(true);
   await list();
@@ -164,15 +174,20 @@ test.each([
   expect(warnings).toEqual([expect.stringContaining(`--client-cache ${value}`)]);
 });
 
-test("an entry in an assumed format is withdrawn when an instance of an unknown format appears", async () => {
+test("an entry in an assumed format stays, and is written again, beside a stray entry with an address", async () => {
   const { mirror, entries, warnings, list } = aMirror();
   mirror.endpointsChanged([SERVING]);
   await list();
   await list();
   entries.set("x", '{"host":"b","port":80}');
   await list();
-  expect([...entries.keys()]).toEqual(["x"]);
-  expect(warnings.join()).toMatch(/cannot read.*refusing to write/);
+  expect([...entries.keys()]).toEqual(["weir:a", "x"]);
+  expect(warnings.join()).toContain("cannot read");
+  mirror.endpointsChanged([]);
+  await list();
+  mirror.endpointsChanged([OTHER]);
+  await list();
+  expect([...entries.keys()]).toEqual(["x", "weir:b"]);
 });
 
 test("a drain is held until Kratos' clients have another instance of the same scheme", async () => {
@@ -275,4 +290,75 @@ test("a Dubbo provider behind an inbound port is refused with the remedy", async
   mirror.endpointsChanged([{ ...SERVING, metadata }]);
   await list();
   expect(warnings).toContainEqual(expect.stringContaining("--inbound none"));
+});
+
+test.each([
+  [FORBIDDEN_VALUE, "forbidden entry x"],
+  ['{"ip":"127.0.0.1","p":80}', "unreadable entry x"],
+  ["tri%3A%2F%2F127.0.0.1%3A80", "unreadable entry x"],
+  ["http://shop.example:80", "unreadable entry x"],
+  ["http://127.0.0.1/", "unreadable entry x"],
+  ["\u0001\u0002", "unreadable entry x"],
+  ["127.0.0.1:8080", undefined],
+  ["127.0.0.11:80", undefined],
+  ["", undefined],
+])(
+  "an unreadable entry holds a drain only if it may describe the instance: %j",
+  async (value, reason) => {
+    const { mirror, entries, list, isHeldAfter } = aMirror({ direction: "from" });
+    entries.set("x", value);
+    mirror.endpointsChanged([DRAINING]);
+    await list();
+    isHeldAfter(2_000);
+    expect(mirror.holds.whyHeld(DRAINING)).toEqual(reason && expect.stringContaining(reason));
+  },
+);
+
+test("a restarted mirror holds a drain until Kratos' clients have a list for the instance's scheme", async () => {
+  const { mirror, entries, list, isHeldAfter } = aMirror({}, ENTRY_FORMATS["grpc-go"]);
+  mirror.endpointsChanged([DRAINING]);
+  await list();
+  expect(mirror.holds.whyHeld(DRAINING)).toContain("set --format");
+  entries.set("x", RECORDED_ENTRIES.kratos.value);
+  await list();
+  expect(mirror.holds.whyHeld(DRAINING)).toContain("kratos clients may keep their last list");
+  mirror.endpointsChanged([DRAINING, OTHER]);
+  await list();
+  expect([isHeldAfter(1_999), isHeldAfter(1)]).toEqual([true, false]);
+});
+
+test("a drain is held until Dubbo's consumers have another provider with a revision", async () => {
+  const { mirror, entries, list, isHeldAfter } = aMirror({ direction: "from" });
+  const { payload } = JSON.parse(RECORDED_ENTRIES.dubbo.value);
+  const node = (port: number, revision: string): string =>
+    JSON.stringify({
+      address: "127.0.0.1",
+      port,
+      payload: { ...payload, metadata: { "dubbo.metadata.revision": revision } },
+    });
+  entries.set("x", node(80, "r")).set("y", node(81, "0"));
+  mirror.endpointsChanged([DRAINING]);
+  await list();
+  entries.delete("x");
+  await list();
+  expect(isHeldAfter(100_000)).toBe(true);
+  entries.set("y", node(81, "r"));
+  await list();
+  expect(isHeldAfter(7_000)).toBe(false);
+});
+
+test("an instance that is not exported is no replacement in a drain", async () => {
+  const { mirror, list, isHeldAfter } = aMirror();
+  const guarded = { ...OTHER, metadata: BEHIND_AGENT.metadata };
+  mirror.meshModeRead("strict");
+  mirror.endpointsChanged([SERVING, guarded]);
+  await list();
+  await list();
+  mirror.endpointsChanged([DRAINING, guarded]);
+  await list();
+  expect(isHeldAfter(100_000)).toBe(true);
+  expect(mirror.holds.whyHeld(DRAINING)).toContain("no other instance is listed");
+  mirror.meshModeRead("permissive");
+  await list();
+  expect(isHeldAfter(2_000)).toBe(false);
 });

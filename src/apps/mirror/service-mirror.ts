@@ -1,4 +1,5 @@
 import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
+import { DRAINING_RANK, endpointRank } from "../../balancing/core/endpoint-class.ts";
 import type { LeaseIdentifier } from "../../client/attach-source.ts";
 import {
   leaseOfEndpoint,
@@ -17,7 +18,8 @@ import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { ClientCacheWait } from "./client-cache-wait.ts";
 import { enforcesAccess, whyAnonymousIsRefused } from "./core/anonymous-access.ts";
-import { DrainHolds, type ListingCheck } from "./core/drain-holds.ts";
+import { DrainHolds, UNKNOWN_LISTING } from "./core/drain-holds.ts";
+import { FolderListing } from "./core/folder-listing.ts";
 import { chooseFormat, type FormatChoice } from "./core/format-choice.ts";
 import {
   exportProblems,
@@ -31,10 +33,11 @@ import {
   importedEndpoints,
   instancesToImport,
   isMirrorEntry,
-  listingCheck,
+  isMirrored,
   type MirroredService,
   mirroredContentKey,
   type StoredEntries,
+  whyUnwritable,
 } from "./core/mirrored-service.ts";
 import { RetainedLists } from "./core/retained-lists.ts";
 import { type ServiceMigrationProgress, serviceMigrationProgress } from "./core/service-move.ts";
@@ -82,7 +85,10 @@ export class ServiceMirror {
   #values: DesiredEntries = new Map();
   /** The last format that a flag or an entry supported. */
   #format: EntryFormat | undefined;
-  #isListed: ListingCheck | undefined;
+  #wasAssumed = false;
+  /** `mirrored` with the format and the access rules that are in effect. */
+  #effective: MirroredService;
+  #listing: FolderListing | undefined;
   /** The writes that the listing does not show yet, by entry name, with the time until which they may appear. */
   readonly #unseenWrites = new Map<string, number>();
   /** Why the external registry refuses to list the folder. */
@@ -96,6 +102,7 @@ export class ServiceMirror {
     const { mirrored, isRemoval, clock, log } = options;
     const newMirror = () => new OneWayMirror(isRemoval ? 0 : undefined);
     this.mirrored = mirrored;
+    this.#effective = mirrored;
     this.#options = options;
     const { namespace, service, registry, path } = mirrored;
     this.#toStore = new MirrorRunner(
@@ -161,7 +168,7 @@ export class ServiceMirror {
     if (!isGapless) this.#toStore.retry();
     this.#entries = entries;
     this.#isCurrent = true;
-    this.#isListed = undefined;
+    this.#listing = undefined;
     this.#refusal = undefined;
     for (const name of this.#unseenWrites.keys())
       if (entries.has(name)) this.#unseenWrites.delete(name);
@@ -267,7 +274,8 @@ export class ServiceMirror {
         ...(direction === "from" ? [] : exportProblems(mirrored, choice, endpoints)),
       ]);
       const { format } = choice;
-      this.#retained.update(this.#format ?? mirrored.format, entries);
+      this.#effective = { ...mirrored, format: this.#format ?? mirrored.format };
+      this.#updateRetained(endpoints, entries);
       // A refusal also withdraws earlier entries, because the consumers may be unable to read them.
       this.#values =
         format === undefined
@@ -281,7 +289,8 @@ export class ServiceMirror {
   }
 
   #chooseFormat(entries: StoredEntries): FormatChoice {
-    const choice = chooseFormat(this.mirrored, entries, this.#format);
+    const choice = chooseFormat(this.mirrored, entries, this.#format, this.#wasAssumed);
+    if (choice.format !== undefined && choice.isAssumed) this.#wasAssumed = true;
     if (choice.format === undefined || choice.isAssumed || choice.format === this.#format)
       return choice;
     this.#format = choice.format;
@@ -308,21 +317,54 @@ export class ServiceMirror {
   }
 
   #updateHolds(): void {
-    const { mirrored, clock, onHolds } = this.#options;
+    const { clock, onHolds } = this.#options;
     const nowMs = clock.nowMs();
     for (const [name, untilMs] of this.#unseenWrites)
       if (untilMs <= nowMs) this.#unseenWrites.delete(name);
-    const isListed: ListingCheck = (endpoint, isIdReused) => {
-      if (!this.#isCurrent || this.#entries === undefined) return undefined;
-      this.#isListed ??= listingCheck(mirrored, this.#entries);
-      return (
-        this.#unseenWrites.has(`${mirrored.mark}${endpoint.id}`) ||
-        this.#isListed(endpoint, isIdReused) ||
-        this.#retained.has(endpoint)
-      );
-    };
     if (this.#endpoints !== undefined)
-      onHolds(this.holds.update(this.#endpoints, isListed, this.#clientCacheMs, nowMs));
+      onHolds(
+        this.holds.update(this.#endpoints, this.#whyNeeded.bind(this), this.#clientCacheMs, nowMs),
+      );
+  }
+
+  #updateRetained(endpoints: readonly Endpoint[], entries: StoredEntries): void {
+    if (!this.#retained.isStarted) {
+      const listing = new FolderListing(this.mirrored, entries);
+      const unlisted = endpoints.filter(
+        (one) => this.#isListable(one) && listing.whyListed(one) === undefined,
+      );
+      this.#retained.start(listing.isEmpty, unlisted);
+    }
+    for (const endpoint of endpoints.filter(isUsable)) this.#retained.serves(endpoint);
+    this.#retained.update(this.#effective.format, entries);
+  }
+
+  /** Explains why the external registry's clients may still depend on a draining or removed endpoint. */
+  #whyNeeded(endpoint: Endpoint, isIdReused?: boolean): string | undefined {
+    if (!this.#isCurrent || this.#entries === undefined) return UNKNOWN_LISTING;
+    if (this.#unseenWrites.has(`${this.mirrored.mark}${endpoint.id}`))
+      return "a write of the instance's entry may still take effect";
+    this.#listing ??= new FolderListing(this.#effective, this.#entries);
+    return (
+      this.#listing.whyListed(endpoint, isIdReused) ??
+      this.#retained.whyRetained(this.#effective, endpoint, this.#format === undefined) ??
+      (this.#listing.isEmpty ? this.#whyNotReplaced(endpoint) : undefined)
+    );
+  }
+
+  /** If Weir has no usable instance either, the control plane blocks the drain, and a stopping agent need not wait. */
+  #whyNotReplaced(endpoint: Endpoint): string | undefined {
+    return this.#isListable(endpoint) && this.#endpoints?.some(isUsable)
+      ? "no other instance is listed there; see the mirror's log for the instances that it cannot write"
+      : undefined;
+  }
+
+  /** Whether the mirror maintains the folder for its clients, and the folder lists the endpoint while it serves. */
+  #isListable(endpoint: Endpoint): boolean {
+    if (this.#options.direction === "from" || endpoint.address.kind === "unix") return false;
+    return (
+      isMirrored(this.mirrored, endpoint) || whyUnwritable(this.#effective, endpoint) === undefined
+    );
   }
 
   async #put(name: string): Promise<void> {
@@ -370,6 +412,10 @@ export class ServiceMirror {
   #leaseOf(endpoint: Endpoint): LeaseIdentifier {
     return leaseOfEndpoint(serviceKey(this.mirrored.namespace, this.mirrored.service), endpoint);
   }
+}
+
+function isUsable(endpoint: Endpoint): boolean {
+  return endpointRank(endpoint) < DRAINING_RANK;
 }
 
 function contents(instances: ReadonlyMap<string, Parameters<typeof mirroredContentKey>[0]>) {

@@ -79,15 +79,21 @@ export class Mirror {
         for (const one of mirrorsOf(key)) one.resourcesChanged(resources);
       },
     );
+    const paths = this.#services.map(({ mirrored }) => `${keyOf(mirrored)}=${mirrored.path}`);
+    const mirror = direction === "from" ? undefined : { registry: config.registry, paths };
     this.#watch = new ControlPlaneClient(config.servers, deps).watch(
       // The run id is constant, so that the goodbye of a removal also ends the wait for a stopped mirror.
-      { agentId: mirrorAgentId(task), runId: "mirror", isDataPlane: !isRemoval },
+      { agentId: mirrorAgentId(task), runId: "mirror", isDataPlane: !isRemoval, mirror },
       {
         services,
         // The mirror stands in for the external registry's clients: each folder that holds an endpoint is one request.
         requests: {
           inFlightOf: (key, endpoint) =>
             mirrorsOf(key).filter(({ holds }) => holds.isHeld(endpoint)).length,
+          reasonOf: (key, endpoint) => {
+            const one = mirrorsOf(key).find(({ holds }) => holds.isHeld(endpoint));
+            return one && `${config.registry} ${one.mirrored.path}: ${one.holds.whyHeld(endpoint)}`;
+          },
           retiredOf: (key) => mirrorsOf(key).flatMap(({ holds }) => holds.retired),
         },
         onConnection: ({ isConnected }) => {
@@ -134,6 +140,8 @@ export class Mirror {
     const isOver = (one: ServiceMirror): boolean => {
       const isLate = clock.nowMs() >= patientUntilMs;
       return (
+        // The control plane learns of the removal from the goodbye, which needs a stream.
+        (isLate || this.#watch.state.isConnected) &&
         (one.isGoneFromStore || (isLate && one.isRefused)) &&
         (one.isGoneFromWeir || (isLate && (one.isRefusedByWeir || !this.#watch.state.isConnected)))
       );
@@ -145,10 +153,10 @@ export class Mirror {
         { entries },
         "these entries remain, because they were mirrored with another service, namespace or --name",
       );
-    if (!this.#services.every((one) => one.isGoneFromWeir || one.isRefusedByWeir))
+    if (!this.#watch.state.isConnected)
       log.warn(
         {},
-        "the control plane is unreachable; imported instances stay in Weir until their leases expire",
+        "the control plane is unreachable; imported instances stay in Weir until their leases expire, and drains wait for the mirror until you repeat the removal",
       );
     const paths = this.#services
       .filter((one) => !one.isGoneFromStore || one.isRefusedByWeir)
@@ -163,7 +171,8 @@ export class Mirror {
     for (const cancel of this.#cancels) cancel();
     this.#link.stop();
     // A goodbye would let drains succeed at once, although the entries remain.
-    if (this.#isRemoval) await this.#watch.stop();
+    if (this.#isRemoval && this.#services.every((one) => one.isGoneFromStore))
+      await this.#watch.stop();
     else this.#watch.abandon();
     this.#replica.close();
   }

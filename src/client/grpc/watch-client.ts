@@ -103,6 +103,7 @@ function helloToWire(hello: AgentHello) {
     metricsAddress,
     meshMetricsAddress,
     gatewayRoute,
+    mirror: hello.mirror && { ...hello.mirror, paths: [...hello.mirror.paths] },
     servedServices: [...(taps?.served ?? [])],
   };
 }

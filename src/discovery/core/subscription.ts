@@ -1,3 +1,4 @@
+import { printableAscii, truncateText } from "../../shared/core/text.ts";
 import type { ServiceAgent } from "./drain-state/drain-barrier.ts";
 import type { ServiceView } from "./service-view.ts";
 import type { InFlightReport, ResourceAck, UpdateNonce } from "./update.ts";
@@ -83,6 +84,10 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
     return busy === undefined
       ? watcher.inFlightTo(registrationId)
       : (busy.get(registrationId) ?? 0);
+  }
+
+  whyBusyAt(registrationId: string): string | undefined {
+    return this.watcher.whyBusyAt(registrationId);
   }
 
   whyNotConfigured(version: number, capability: string | undefined): string {
@@ -192,7 +197,7 @@ export class WatcherState {
   progressAtMs: number;
   /** False while the stream reports back-pressure. */
   isWritable = true;
-  #inFlight: Map<string, number> | undefined;
+  #inFlight: Map<string, Pick<InFlightReport, "count" | "reason">> | undefined;
 
   constructor(agentId: string, isDataPlane: boolean, nowMs: number) {
     this.agentId = agentId;
@@ -220,13 +225,18 @@ export class WatcherState {
 
   /** Returns the last reported number of requests in flight to a draining registration; `undefined` if unreported. */
   inFlightTo(registrationId: string): number | undefined {
-    return this.#inFlight?.get(registrationId);
+    return this.#inFlight?.get(registrationId)?.count;
+  }
+
+  whyBusyAt(registrationId: string): string | undefined {
+    return this.#inFlight?.get(registrationId)?.reason;
   }
 
   reported(report: InFlightReport): void {
     this.#inFlight ??= new Map();
     if (this.#inFlight.size >= MAX_IN_FLIGHT_REPORTS) this.#inFlight.clear();
-    this.#inFlight.set(report.registrationId, report.count);
+    const reason = report.reason && truncateText(printableAscii(report.reason), MAX_REASON_LENGTH);
+    this.#inFlight.set(report.registrationId, { count: report.count, reason });
   }
 
   /** Discards the in-flight count that was reported during an earlier drain. */
@@ -234,6 +244,9 @@ export class WatcherState {
     this.#inFlight?.delete(registrationId);
   }
 }
+
+/** Keeps a list of pending agents small enough for one message between replicas. */
+const MAX_REASON_LENGTH = 250;
 
 /** The limit on stored reports, one per draining endpoint. Far more than ever drain at once. */
 const MAX_IN_FLIGHT_REPORTS = 10_000;

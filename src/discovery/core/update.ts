@@ -104,4 +104,6 @@ export interface InFlightReport {
   readonly instanceId: string;
   readonly registrationId: string;
   readonly count: number;
+  /** Why the agent still needs the endpoint, if the cause is not a request. */
+  readonly reason?: string | undefined;
 }

@@ -20,6 +20,7 @@ export const REPLICA_FEATURES = {
   "automatic-rollouts": "a Policy with `rollout`",
   tap: "tapping the agents of all replicas, and a grant of `tap`",
   status: "showing the status of every agent at every replica",
+  mirrors: "drains that wait for a stopped mirror",
   "namespace-access": "the isolation of a namespace by a NamespaceAccess",
   regions: "a Region, and a Policy with `minInstances`",
 } as const;

@@ -2,6 +2,7 @@ import { promisify } from "node:util";
 import { Etcd3 } from "etcd3";
 import { ACL, createClient, Id, Permission } from "node-zookeeper-client";
 import { expect, onTestFinished, test } from "vitest";
+import { FORBIDDEN_VALUE } from "../../../src/apps/mirror/core/mirrored-service.ts";
 import { type ExternalRegistry, FORBIDDEN_RETRY_MS } from "../../../src/apps/mirror/entry-store.ts";
 import { etcdStore } from "../../../src/apps/mirror/io/etcd/etcd-store.ts";
 import { zookeeperStore } from "../../../src/apps/mirror/io/zookeeper/zookeeper-store.ts";
@@ -82,7 +83,7 @@ test.skipIf(!hasZookeeper)(
       "/open",
       "/new/shop",
     ]);
-    const others = { "/closed": "refused", "/open": { x: "0", private: "" } };
+    const others = { "/closed": "refused", "/open": { x: "0", private: FORBIDDEN_VALUE } };
     await sees({ ...others, "/new/shop": {} });
     await expect(zookeeper.list("/new")).rejects.toMatchObject({ name: "NO_NODE" });
     await session.put({ path: "/new/shop", mark: "weir:" }, "a", "1");

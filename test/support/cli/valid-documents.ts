@@ -107,6 +107,7 @@ const SPECS: Readonly<Record<string, object>> = {
   NamespaceAccess: {
     exceptions: [{ callers: ["staging/*"], anonymous: true, services: ["orders"] }],
   },
+  Mirror: { paths: ["orders=shop"] },
   BackendTls: { serverName: "api.example.com" },
   Rights: {
     grants: [{ to: ["reader/ann"], verbs: ["tap"], on: ["*"] }],

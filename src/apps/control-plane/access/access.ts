@@ -6,6 +6,7 @@ import type { WatchService } from "../../../discovery/watch-service.ts";
 import type { DrainWaiter } from "../../../drains/drain-waits.ts";
 import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
+import type { MirrorRecords } from "../mirrors/mirror-records.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { ResourceService } from "../resources/resource-service.ts";
 import type { Resources } from "../resources/resources.ts";
@@ -35,6 +36,7 @@ export interface AccessOptions {
   readonly discovery: Discovery;
   readonly watches: WatchSessions;
   readonly resources: Resources;
+  readonly mirrors: MirrorRecords;
   readonly drains: DrainWaiter;
   readonly admin: AdminViews;
   readonly traffic: MeshTraffic;
@@ -47,7 +49,7 @@ export function createGuardedServices(guard: Guard, options: AccessOptions): Gua
   return {
     guard,
     registry: new RegistryAccess(guard, options.replica, options.discovery, options.weights),
-    watches: new WatchAccess(guard, options.watches, options.statusReports, options.drops),
+    watches: new WatchAccess(guard, options),
     resources: guardResources(guard, options.resources, options.drains),
     admin: new AdminAccess(guard, options.admin),
     traffic: new TrafficAccess(guard, options.replica, options.traffic, options.discovery),

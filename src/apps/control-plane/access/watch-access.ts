@@ -1,3 +1,4 @@
+import { agentRunKey } from "../../../discovery/core/drain-state/agent-run.ts";
 import type {
   EndpointListAck,
   InFlightReport,
@@ -23,12 +24,20 @@ import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { AgentTapResponse } from "../../../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
+import { type MirrorRecords, parseMirrorTask } from "../mirrors/mirror-records.ts";
 import { WatchAccessDecisions } from "../rights/decisions.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { StatusInbox, StatusReports } from "../status/status-reports.ts";
 
 /** Long enough for a UUID. The length is limited because a drain message lists up to 1,000 agents. */
 const MAX_RUN_ID_LENGTH = 64;
+
+export interface WatchAccessOptions {
+  readonly watches: WatchSessions;
+  readonly statusReports: StatusReports;
+  readonly drops: ReplicaDropCounter;
+  readonly mirrors: MirrorRecords;
+}
 
 export class WatchAccess implements WatchService {
   readonly replicaId: string;
@@ -39,13 +48,10 @@ export class WatchAccess implements WatchService {
   readonly #watches: WatchSessions;
   readonly #statusReports: StatusReports;
   readonly #drops: ReplicaDropCounter;
+  readonly #mirrors: MirrorRecords;
 
-  constructor(
-    guard: Guard,
-    watches: WatchSessions,
-    statusReports: StatusReports,
-    drops: ReplicaDropCounter,
-  ) {
+  constructor(guard: Guard, { watches, statusReports, drops, mirrors }: WatchAccessOptions) {
+    this.#mirrors = mirrors;
     this.#drops = drops;
     this.replicaId = watches.replicaId;
     this.epoch = watches.epoch;
@@ -70,6 +76,7 @@ export class WatchAccess implements WatchService {
       const description = `${quoteUntrusted(runId)} is not a run id: 1..${MAX_RUN_ID_LENGTH} of letters, digits and . _ : @ -`;
       throw invalidArgument([{ field: "hello.run_id", description }]);
     }
+    const paths = hello.mirror ? parseMirrorTask(hello.mirror) : [];
     this.#guard.checkResources();
     const profile = this.#guard.rights.rules?.profileOf(caller);
     // Drains identify an agent by its run id. Adding the caller's identity to the id prevents another identity from
@@ -87,11 +94,19 @@ export class WatchAccess implements WatchService {
         agent: hello.agentId,
         service: quoteUntrusted(service),
       });
-    return new GuardedWatch(this.#guard, caller, sink, { inbox, onForbidden }, open);
+    const watch = new GuardedWatch(this.#guard, caller, sink, { inbox, onForbidden }, open);
+    for (const { service } of paths) if (!mayServe(service)) onForbidden(service);
+    const allowed = paths.filter(({ service }) => mayServe(service));
+    if (allowed.length === 0) return watch;
+    watch.onClosed = hello.isDataPlane
+      ? this.#mirrors.connected(agentRunKey(hello.agentId, bound ? bound.runId : runId), allowed)
+      : (isGoodbye) => this.#mirrors.removed(isGoodbye ? allowed : []);
+    return watch;
   }
 }
 
 class GuardedWatch implements WatchSession {
+  onClosed: ((isGoodbye: boolean) => void) | undefined;
   readonly #guard: Guard;
   readonly #caller: Principal;
   readonly #sink: WatchSink;
@@ -220,6 +235,7 @@ class GuardedWatch implements WatchSession {
 
   closed(isGoodbye: boolean): void {
     this.#release();
+    this.onClosed?.(isGoodbye);
     this.#inbox.closed(isGoodbye);
     this.#session.closed(isGoodbye);
   }

@@ -5,11 +5,15 @@ interface Hold {
   readonly endpoint: Endpoint;
   /** Since when the external registry is known not to list the endpoint. */
   readonly unlistedSinceMs: number | undefined;
-  readonly isReleased: boolean;
+  /** Why the endpoint is held; `undefined` once it is released. */
+  readonly reason: string | undefined;
 }
 
-/** Whether the external registry lists an endpoint; `undefined` while the mirror cannot read that registry. */
-export type ListingCheck = (endpoint: Endpoint, isIdReused?: boolean) => boolean | undefined;
+/** Explains why the external registry's clients may depend on an endpoint; `undefined` if they do not. */
+export type ListingCheck = (endpoint: Endpoint, isIdReused?: boolean) => string | undefined;
+
+/** The result of a `ListingCheck` that knows nothing. It does not revoke an earlier release. */
+export const UNKNOWN_LISTING = "the mirror cannot read this path; see the mirror's log";
 
 /** Limits the memory for removed endpoints during a long outage of the external registry. */
 const MAX_RETIRED = 1_000;
@@ -28,17 +32,23 @@ export class DrainHolds {
     return this.#retired;
   }
 
-  isHeld({ registrationId }: Endpoint): boolean {
-    const hold = this.#holds.get(registrationId);
-    if (hold !== undefined) return !hold.isReleased;
-    // Until Weir's list is known, any endpoint may be listed.
-    return this.#endpoints?.some((one) => one.registrationId === registrationId) ?? true;
+  isHeld(endpoint: Endpoint): boolean {
+    return this.whyHeld(endpoint) !== undefined;
   }
 
-  /** @returns the endpoints that were newly held or released */
+  whyHeld({ registrationId }: Endpoint): string | undefined {
+    const hold = this.#holds.get(registrationId);
+    if (hold !== undefined) return hold.reason;
+    // Until Weir's list is known, any endpoint may be listed.
+    const mayBeListed =
+      this.#endpoints?.some((one) => one.registrationId === registrationId) ?? true;
+    return mayBeListed ? "the mirror is waiting for Weir's complete list of instances" : undefined;
+  }
+
+  /** @returns the endpoints that were newly held or released, or whose reason has changed */
   update(
     endpoints: readonly Endpoint[],
-    isListed: ListingCheck,
+    whyListed: ListingCheck,
     cacheMs: number,
     nowMs: number,
   ): Endpoint[] {
@@ -48,29 +58,33 @@ export class DrainHolds {
       .slice(-MAX_RETIRED);
     const taken = new Set(retired.length > 0 ? endpoints.flatMap(entryKeys) : []);
     const former = this.#holds;
-    const next = (endpoint: Endpoint, listed: boolean | undefined): Hold => {
+    const next = (endpoint: Endpoint, why: string | undefined): Hold => {
       const hold = former.get(endpoint.registrationId);
-      if (hold?.isReleased && listed !== true) return hold;
-      const unlistedSinceMs = listed === false ? (hold?.unlistedSinceMs ?? nowMs) : undefined;
+      const wasReleased = hold !== undefined && hold.reason === undefined;
+      if (wasReleased && (why === undefined || why === UNKNOWN_LISTING)) return hold;
+      const unlistedSinceMs = why === undefined ? (hold?.unlistedSinceMs ?? nowMs) : undefined;
       const isReleased = unlistedSinceMs !== undefined && nowMs - unlistedSinceMs >= cacheMs;
-      return { endpoint, unlistedSinceMs, isReleased };
+      const cached = `clients may cache the removed entry for ${cacheMs / 1_000} s (--client-cache)`;
+      return { endpoint, unlistedSinceMs, reason: isReleased ? undefined : (why ?? cached) };
     };
     // An entry with a successor's address is the successor's. An entry with only its id may still have the old address.
-    const isStillListed = (one: Endpoint): boolean | undefined =>
-      !endpointAddressKeys(one).some((key) => taken.has(key)) && isListed(one, taken.has(one.id));
+    const whyStillListed = (one: Endpoint): string | undefined =>
+      endpointAddressKeys(one).some((key) => taken.has(key))
+        ? undefined
+        : whyListed(one, taken.has(one.id));
     const holds = [
       ...endpoints
         .filter(({ state }) => state === "draining")
-        .map((one) => next(one, isListed(one))),
-      ...retired.map((one) => next(one, isStillListed(one))),
+        .map((one) => next(one, whyListed(one))),
+      ...retired.map((one) => next(one, whyStillListed(one))),
     ];
     this.#holds = new Map(holds.map((hold) => [hold.endpoint.registrationId, hold]));
     this.#endpoints = endpoints;
     this.#retired = retired.filter((one) => this.isHeld(one));
     return holds
       .filter(
-        ({ endpoint, isReleased }) =>
-          former.get(endpoint.registrationId)?.isReleased !== isReleased,
+        ({ endpoint: { registrationId }, reason }) =>
+          !former.has(registrationId) || former.get(registrationId)?.reason !== reason,
       )
       .map(({ endpoint }) => endpoint);
   }

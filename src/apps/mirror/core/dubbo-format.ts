@@ -44,6 +44,8 @@ export const DUBBO_FORMAT: EntryFormat = {
   prefix: "",
   // After ten changes, a consumer applies at most one change every 5 s. Source: RegistryNotifier.
   clientCacheMs: 5_000 + WATCHING_CLIENT_MS,
+  // Depends on `enable-empty-protection` in each consumer, which the mirror cannot see.
+  isEmptyListIgnored: true,
   read(value) {
     const node = jsonObject(value);
     const place = validHostPort(node?.["address"], node?.["port"]);

@@ -31,11 +31,11 @@ test.each<[string, EntryFormatName, "given" | "default", Record<string, string>,
   ["an unknown entry and a flag", "kratos", "given", { a: "?" }, /^kratos$/],
   ["an unknown entry", "grpc-go", "default", { a: "?" }, /shop\/a has an unknown format/],
   [
-    "an assumption and an unknown instance",
+    "an assumption and a stray address",
     "grpc-go",
     "default",
     { "weir:a": '{"Addr":"a:1"}', b: "http://b:80" },
-    /shop\/b has an unknown format/,
+    /^grpc-go$/,
   ],
   [
     "an assumption and a marker",

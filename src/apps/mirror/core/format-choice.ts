@@ -22,17 +22,16 @@ const { curator, spring, dubbo } = ENTRY_FORMATS;
 /** Dubbo's interface-level discovery uses percent-encoded URLs as node names. */
 const ENCODED_URL = /^\w+%3A%2F%2F/;
 
-/** An IPv4 address, `host:port` or a JSON port field, which tells an instance from a lock or a marker. */
-const ADDRESS = /\b\d{1,3}(\.\d{1,3}){3}\b|[\w\]](?<![\sT":+]\d\d):\d{2,5}\b(?!:)|port"\s?:/i;
-
 /**
  * Chooses the format that a folder's consumers read, from the entries that its applications wrote.
  * @param former the last choice that was not assumed; it outlasts the migration of the folder's last application
+ * @param wasAssumed whether the mirror has already assumed a format for the folder
  */
 export function chooseFormat(
   mirrored: MirroredService,
   entries: StoredEntries,
   former: EntryFormat | undefined,
+  wasAssumed = false,
 ): FormatChoice {
   const { format: configured, isFormatGiven = false, path } = mirrored;
   if (configured.isSoleFormat) return { format: configured };
@@ -52,10 +51,9 @@ export function chooseFormat(
   if (established !== undefined && (used.has(established) || (used.size === 0 && isProven)))
     return { format: established };
   if (used.size > 0) return chooseAmong(mirrored, used);
-  const unknown = names.find(
-    (name) => established === undefined || ADDRESS.test(`${name} ${foreign.get(name)}`),
-  );
-  if (unknown === undefined) return { format: configured, isAssumed: true };
+  const [unknown] = names;
+  if (unknown === undefined || established !== undefined || wasAssumed)
+    return { format: configured, isAssumed: true };
   return {
     refusal: `${path}/${unknown} has an unknown format; check the path, or set --format if that entry is not an instance`,
   };

@@ -90,7 +90,9 @@ test("a Spring instance that is out of service is neither imported nor listed a 
 });
 
 test("weights beyond Weir's limit keep their ratio", () => {
-  const values = [400, 200].map((weight) => spring.value.replace('"2"', `"${weight}"`));
+  const values = [400, 200].map((weight, i) =>
+    spring.value.replace("127.0.0.1", `127.0.1.${i}`).replace('"2"', `"${weight}"`),
+  );
   expect(imported("spring", ...values).map(({ weight }) => weight)).toEqual([10_000, 5_000]);
 });
 

@@ -123,3 +123,13 @@ test("an imported entry whose name is not a valid instance id gets a hash as its
   expect(new Set(ids).size).toBe(2);
   for (const id of ids) expect(id).toMatch(/^etcd:[0-9a-f]+$/);
 });
+
+test("an address with several entries or instances is copied once, and an existing copy stays", () => {
+  const entries = new Map([["y", entry(1)]]);
+  const copies = [...instancesToImport(SHOP, [], entries).values()].map(registered);
+  entries.set("x", entry(1)).set("z", entry(2));
+  expect([...instancesToImport(SHOP, [], entries).keys()]).toEqual(["etcd:x", "etcd:z"]);
+  expect([...instancesToImport(SHOP, copies, entries).keys()]).toEqual(["etcd:y", "etcd:z"]);
+  const twins = [endpoint("a", at(3)), endpoint("b", at(3))];
+  expect([...entriesToExport(SHOP, twins, entries).values()]).toEqual([entry(3), undefined]);
+});

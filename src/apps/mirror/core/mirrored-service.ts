@@ -51,6 +51,9 @@ export interface MirroredService {
 /** The entry values in one folder of an external registry, by entry name. */
 export type StoredEntries = ReadonlyMap<string, string>;
 
+/** The value of an entry whose content the mirror may not read. */
+export const FORBIDDEN_VALUE = "\0forbidden";
+
 /** @param mesh the mesh's name, which separates meshes that share a folder; empty if there is only one mesh */
 export function mirrorEntryPrefix(
   mesh: string,
@@ -79,9 +82,8 @@ export function entriesToExport(
   const known = new Set(listed.flatMap(entryAddressKeys));
   const service = path.slice(path.lastIndexOf("/") + 1);
   const natives = endpoints.filter((endpoint) => !isMirrored(to, endpoint));
-  const serves = new Set(
-    endpointsToMirror(natives.filter((one) => whyUnwritable(to, one) === undefined)),
-  );
+  const usable = endpointsToMirror(natives.filter((one) => whyUnwritable(to, one) === undefined));
+  const serves = new Set(onePerAddress(to, usable, (id) => entries.has(`${mark}${id}`)));
   return new Map(
     natives.map((endpoint) => {
       const [name, instance] = [`${mark}${endpoint.id}`, storedInstanceOf(to, endpoint)];
@@ -116,12 +118,32 @@ export function instancesToImport(
   // Weights beyond Weir's limit are scaled down together, which preserves their ratios.
   const scale =
     MAX_WEIGHT / serving.reduce((max, { weight = 0 }) => Math.max(max, weight), MAX_WEIGHT);
-  return new Map(
-    serving
-      // Skip programs that register with both registries, so that they are not listed twice.
-      .filter((entry) => !entryAddressKeys(entry).some((key) => known.has(key)))
-      .map((entry) => foreignEntryToInstance(from, entry, scale))
-      .map((instance) => [instance.id, instance]),
+  const instances = serving
+    // Skip programs that register with both registries, so that they are not listed twice.
+    .filter((entry) => !entryAddressKeys(entry).some((key) => known.has(key)))
+    .map((entry) => foreignEntryToInstance(from, entry, scale));
+  const imported = importedEndpoints(from, endpoints);
+  const distinct = onePerAddress(from, instances, (id) => imported.has(id));
+  return new Map(distinct.map((instance) => [instance.id, instance]));
+}
+
+/**
+ * Drops duplicates, such as the entry of a crashed process whose session has not expired, because they multiply the
+ * address's weight. An existing copy is preferred so that it keeps its drain, and then the lowest id so that all mirrors
+ * agree. Consul and Eureka are exempt, because their clients also look instances up by id and by tag.
+ */
+function onePerAddress<One extends Pick<Endpoint, "id" | "address" | "ports">>(
+  { format }: MirroredService,
+  all: readonly One[],
+  isCopied: (id: string) => boolean,
+): readonly One[] {
+  if (format.isSoleFormat) return all;
+  const keyOf = ({ address, ports }: One): string =>
+    `${address.value} ${ports.map(({ port }) => port).sort()}`;
+  const byPreference = (a: One, b: One): number =>
+    Number(isCopied(b.id)) - Number(isCopied(a.id)) || (a.id < b.id ? -1 : 1);
+  return [...Map.groupBy(all, keyOf).values()].flatMap((same) =>
+    same.sort(byPreference).slice(0, 1),
   );
 }
 
@@ -145,22 +167,6 @@ export function mirroredContentKey({
   return JSON.stringify([places, [...metadata].sort()]);
 }
 
-/** Returns a check for whether any entry of the folder directs clients to an endpoint. */
-export function listingCheck(
-  { format, mark }: MirroredService,
-  entries: StoredEntries,
-): (endpoint: Endpoint, isIdReused?: boolean) => boolean {
-  const addresses = new Set(
-    [...entries].flatMap(([name, value]) => {
-      const entry = recognizeFormat(format, name, value)?.read(value);
-      return entry === undefined || entry.isDown ? [] : entryAddressKeys(entry);
-    }),
-  );
-  return (endpoint, isIdReused) =>
-    (!isIdReused && entries.has(`${mark}${endpoint.id}`)) ||
-    endpointAddressKeys(endpoint).some((key) => addresses.has(key));
-}
-
 export function endpointAddressKeys(endpoint: Endpoint): string[] {
   const numbers = [...endpoint.ports.map(({ port }) => port), ...applicationPorts(endpoint)];
   return numbers.map((port) => instanceAddressKey({ host: endpoint.address.value, port }));
@@ -176,7 +182,7 @@ function applicationAddressKey(
   return instanceAddressKey({ host, port: applicationPorts(endpoint)[index] ?? port });
 }
 
-function entryAddressKeys(entry: StoredInstance): string[] {
+export function entryAddressKeys(entry: StoredInstance): string[] {
   return portNumbersOf(entry).map((port) => instanceAddressKey({ host: entry.host, port }));
 }
 
@@ -257,19 +263,24 @@ function servingEntries(from: MirroredService, entries: StoredEntries): readonly
   return foreignEntries(from, entries).filter(({ isDown = false }) => !isDown);
 }
 
+export function importedIdOf({ registry }: MirroredService, entryName: string): InstanceId {
+  const named = `${registry}:${entryName}`;
+  return (
+    isInstanceId(named) ? named : `${registry}:${hash64(entryName).toString(16)}`
+  ) as InstanceId;
+}
+
 export function foreignEntryToInstance(
   from: MirroredService,
   entry: ForeignEntry,
   weightScale = 1,
 ): Instance {
-  const { namespace, service, registry, format } = from;
+  const { namespace, service, format } = from;
   const { name, host, port, isTls = false, ports } = entry;
   const exact = (entry.weight ?? DEFAULT_WEIGHT) * weightScale;
   const weight = exact === 0 ? 0 : Math.max(1, Math.round(exact));
   const metadata = new Map([...entry.metadata, [MIRRORED_FROM_KEY, originOf(from)]]);
   if (weight !== DEFAULT_WEIGHT) metadata.set(MIRRORED_WEIGHT_KEY, String(weight));
-  const named = `${registry}:${name}`;
-  const id = isInstanceId(named) ? named : `${registry}:${hash64(name).toString(16)}`;
   const plainPort: Port = {
     name: format.traffic,
     port,
@@ -278,7 +289,7 @@ export function foreignEntryToInstance(
   return {
     namespace,
     service,
-    id: id as InstanceId,
+    id: importedIdOf(from, name),
     address: addressOf(host),
     ports: ports ?? [isTls ? { name: SECURE_PORT, port, protocol: "tcp" } : plainPort],
     weight,

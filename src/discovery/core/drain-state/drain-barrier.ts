@@ -30,6 +30,8 @@ export interface ServiceAgent {
   readonly countsForMs?: number;
   /** Returns the agent's requests in flight to a draining registration; `undefined` if it has not reported yet. */
   inFlightTo(registrationId: RegistrationId): number | undefined;
+  /** Returns the reason that the agent reported with its count, if any. */
+  whyBusyAt?(registrationId: RegistrationId): string | undefined;
   /** Returns why the agent has not applied the service record at `version` or later; `""` if it has. */
   whyNotConfigured?(version: number, capability: string | undefined): string;
   /** For agents that do not report requests in flight: the state of the calls started before `version`. */
@@ -153,7 +155,7 @@ function whyPending(
   const detail =
     count === undefined
       ? "it has not said yet that it is idle there"
-      : `${count} requests in flight`;
+      : agent.whyBusyAt?.(registrationId) || `${count} requests in flight`;
   return { kind: "in-flight", detail };
 }
 

@@ -190,7 +190,23 @@ export interface WatchHello {
    */
   gatewayRoute: string;
   /** Selects simple mode, in which the server sends `list` messages instead of `update` messages. */
-  simple?: SimpleMode | undefined;
+  simple?:
+    | SimpleMode
+    | undefined;
+  /**
+   * Set by a mirror that writes to an external registry. In the data plane role, the control plane records the paths,
+   * and drains of their services stay pending while no mirror of a path is connected. An observer that half-closes the
+   * stream confirms that it has removed the entries, which deletes the record. Both need the permission `register`.
+   */
+  mirror?: MirrorTask | undefined;
+}
+
+/** The paths of an external registry to which a mirror copies instances. */
+export interface MirrorTask {
+  /** The name of the external registry, such as `etcd`. */
+  registry: string;
+  /** Each service with its path, as `NAMESPACE/SERVICE=PATH`. */
+  paths: string[];
 }
 
 /**
@@ -361,6 +377,11 @@ export interface InFlight {
   registrationId: string;
   /** The number of requests in flight. The value 0 reports that the agent has finished using the endpoint. */
   count: number;
+  /**
+   * Why the agent still needs the endpoint, if the cause is not a request. A pending drain shows the first 250
+   * characters instead of the count.
+   */
+  reason?: string | undefined;
 }
 
 /**
@@ -890,6 +911,7 @@ function createBaseWatchHello(): WatchHello {
     meshMetricsAddress: "",
     gatewayRoute: "",
     simple: undefined,
+    mirror: undefined,
   };
 }
 
@@ -930,6 +952,9 @@ export const WatchHello: MessageFns<WatchHello> = {
     }
     if (message.simple !== undefined) {
       SimpleMode.encode(message.simple, writer.uint32(98).fork()).join();
+    }
+    if (message.mirror !== undefined) {
+      MirrorTask.encode(message.mirror, writer.uint32(106).fork()).join();
     }
     return writer;
   },
@@ -1041,6 +1066,71 @@ export const WatchHello: MessageFns<WatchHello> = {
             }
 
             message.simple = SimpleMode.decode(reader, reader.uint32());
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.mirror = MirrorTask.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMirrorTask(): MirrorTask {
+  return { registry: "", paths: [] };
+}
+
+export const MirrorTask: MessageFns<MirrorTask> = {
+  encode(message: MirrorTask, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.registry !== "") {
+      writer.uint32(10).string(message.registry);
+    }
+    for (const v of message.paths) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MirrorTask {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMirrorTask();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.registry = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.paths.push(reader.string());
             continue;
           }
         }
@@ -1943,7 +2033,7 @@ export const Acknowledge: MessageFns<Acknowledge> = {
 };
 
 function createBaseInFlight(): InFlight {
-  return { namespace: "", service: "", instanceId: "", registrationId: "", count: 0 };
+  return { namespace: "", service: "", instanceId: "", registrationId: "", count: 0, reason: undefined };
 }
 
 export const InFlight: MessageFns<InFlight> = {
@@ -1962,6 +2052,9 @@ export const InFlight: MessageFns<InFlight> = {
     }
     if (message.count !== 0) {
       writer.uint32(40).uint32(message.count);
+    }
+    if (message.reason !== undefined) {
+      writer.uint32(50).string(message.reason);
     }
     return writer;
   },
@@ -2017,6 +2110,14 @@ export const InFlight: MessageFns<InFlight> = {
             }
 
             message.count = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.reason = reader.string();
             continue;
           }
         }

@@ -2,6 +2,7 @@ import { errorMessage } from "../../../../shared/core/mesh-error.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
 import { repeatEvery } from "../../../../shared/timing/repeat.ts";
+import { FORBIDDEN_VALUE } from "../../core/mirrored-service.ts";
 import {
   type ExternalRegistry,
   FORBIDDEN_RETRY_MS,
@@ -53,7 +54,7 @@ const RECREATE_MS = 300;
 interface WatchedFolder {
   readonly folder: StoreFolder;
   readonly entries: Map<string, string>;
-  /** The entries whose content the session may not read. They are listed with an empty value. */
+  /** The entries whose content the session may not read. They are listed with `FORBIDDEN_VALUE`. */
   readonly forbidden: Set<string>;
   /** The entry names in the last listing. */
   listedNames: readonly string[];
@@ -221,7 +222,7 @@ class ZookeeperSession implements StoreSession {
       if (!(error instanceof ZookeeperError) || error.code !== NO_AUTH) throw error;
       if (!forbidden.has(name)) this.#listener.warned?.(node, error.message);
       forbidden.add(name);
-      entries.set(name, "");
+      entries.set(name, FORBIDDEN_VALUE);
       return undefined;
     });
     if (answer === undefined) return;

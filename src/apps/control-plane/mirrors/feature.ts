@@ -1,0 +1,3 @@
+import { MIRROR } from "./mirror-kind.ts";
+
+export const mirrors = { kinds: [MIRROR] };

@@ -1,0 +1,22 @@
+import { z } from "zod";
+import type { ResourceKind } from "../resources/kind.ts";
+
+export interface MirrorSpec {
+  readonly paths: readonly string[];
+}
+
+/** A resource is named after its external registry, and covers the services of its namespace. */
+export const MIRROR: ResourceKind<MirrorSpec> = {
+  name: "Mirror",
+  description:
+    "The paths of an external registry that may list Weir's instances. Drains wait for a mirror of each path.",
+  schema: z.strictObject({
+    paths: z
+      .array(z.string().regex(/^[^=]+=./s, { error: "is not SERVICE=PATH" }))
+      .meta({ description: "Each service with its path, as SERVICE=PATH." }),
+  }),
+  isForAgents: false,
+  scope: "mesh",
+  capability: "mirrors",
+  writtenBy: "weir mirror",
+};
