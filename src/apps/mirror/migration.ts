@@ -3,6 +3,7 @@ import { withFailover } from "../../client/failover.ts";
 import { consulNameToServiceName } from "../../shared/core/consul-names.ts";
 import { type Instance, NO_METADATA } from "../../shared/core/instance.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
+import { MIRROR_KIND } from "../../shared/core/mirror-task.ts";
 import type { MigrationConfig, MirrorSettings } from "./config.ts";
 import { consulNameOf } from "./core/consul-format.ts";
 import { ENTRY_FORMATS } from "./core/entry-formats.ts";
@@ -168,7 +169,28 @@ async function pairsNow(
     const metadata = first?.metadata ?? NO_METADATA;
     ours.push({ service, path: NAME_THERE[from.kind](service, metadata) });
   }
-  return pairServices({ theirs, ours, only }, known);
+  const recorded = api && config.isRemoval ? await recordedPairs(api, config) : [];
+  return pairServices({ theirs, ours, only, recorded }, known);
+}
+
+/** Returns the pairs that drains wait for. They include services that currently have no instance in either registry. */
+async function recordedPairs(
+  api: ControlPlaneApi,
+  { namespace, from }: MigrationConfig,
+): Promise<ServicePair[]> {
+  try {
+    const name = { kind: MIRROR_KIND, namespace, name: from.kind };
+    const { resource } = await api.resources.getResource({ name });
+    const { paths = [] } = JSON.parse(resource?.spec ?? "{}") as { paths?: string[] };
+    return paths.map((text) => {
+      const at = text.indexOf("=");
+      return { service: text.slice(0, at), path: text.slice(at + 1) };
+    });
+  } catch (error) {
+    // The record may be missing or unknown to an older replica. If it remains, a pending drain names the remedy.
+    if (error instanceof MeshError) return [];
+    throw error;
+  }
 }
 
 async function instancesOf(

@@ -1,3 +1,5 @@
+export const MIRROR_KIND = "Mirror";
+
 /** The paths of an external registry to which a mirror copies instances. */
 export interface MirrorTask {
   readonly registry: string;

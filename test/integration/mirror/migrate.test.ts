@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
@@ -99,4 +100,31 @@ test("during a migration, Eureka clients find the instances of both registries u
   await migration.end("SIGTERM");
   expect(await aMigration([...command, "--remove"]).exited).toBe(0);
   expect([await listed(there), await listed(here)]).toEqual([[all[0]], [all[1]]]);
+});
+
+test("a removal also ends the drains' wait for a service that has no instance left [full]", async () => {
+  const [old, weir] = await Promise.all([
+    aControlPlaneServer({ consul: "127.0.0.1:0" }),
+    aControlPlaneServer(),
+  ]);
+  const api = connectApi(weir.address);
+  try {
+    const name = { kind: "Mirror", namespace: "default", name: "consul" };
+    const unset = { etag: "", revision: 0n, changedAt: undefined, changedBy: "" };
+    const record = { ...unset, name, spec: '{"paths":["gone=Gone"]}' };
+    await api.resources.applyResources({
+      resources: [record],
+      sources: [],
+      requestId: "",
+      validateOnly: false,
+    });
+    const flags = ["--from", `http://${old.compatListeners.consul}`, "--server", weir.address];
+    expect(await aMigration(["consul", ...flags, "--remove"]).exited).toBe(0);
+    await waitUntil("the record is deleted", async () => {
+      const { resources } = await api.resources.listResources({ kind: "Mirror", namespace: "" });
+      return resources.length === 0;
+    });
+  } finally {
+    api.close();
+  }
 });

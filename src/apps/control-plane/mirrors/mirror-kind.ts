@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { MIRROR_KIND } from "../../../shared/core/mirror-task.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
 export interface MirrorSpec {
@@ -7,7 +8,7 @@ export interface MirrorSpec {
 
 /** A resource is named after its external registry, and covers the services of its namespace. */
 export const MIRROR: ResourceKind<MirrorSpec> = {
-  name: "Mirror",
+  name: MIRROR_KIND,
   description:
     "The paths of an external registry that may list Weir's instances. Drains wait for a mirror of each path.",
   schema: z.strictObject({

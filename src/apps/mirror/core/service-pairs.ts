@@ -13,6 +13,8 @@ export interface ServiceNameLists {
   readonly ours: readonly ServicePair[];
   /** The services to pair, by their name in either registry; empty for all services. */
   readonly only: readonly string[];
+  /** For a removal: the pairs of earlier runs, which count even if their service now has another path. */
+  readonly recorded?: readonly ServicePair[];
 }
 
 /**
@@ -21,7 +23,7 @@ export interface ServiceNameLists {
  * @returns the pairs; `left` maps each source service that cannot be migrated to the reason
  */
 export function pairServices(
-  { theirs, ours, only }: ServiceNameLists,
+  { theirs, ours, only, recorded = [] }: ServiceNameLists,
   known: readonly ServicePair[] = [],
 ): { readonly pairs: readonly ServicePair[]; readonly left: ReadonlyMap<string, string> } {
   const paths = new Map(known.map(({ service, path }) => [service, path]));
@@ -39,5 +41,7 @@ export function pairServices(
   }
   for (const pair of ours.filter(isWanted))
     if (!paths.has(pair.service)) paths.set(pair.service, pair.path);
-  return { pairs: Array.from(paths, ([service, path]) => ({ service, path })), left };
+  const current = Array.from(paths, ([service, path]) => ({ service, path }));
+  const former = recorded.filter((one) => isWanted(one) && paths.get(one.service) !== one.path);
+  return { pairs: [...current, ...former], left };
 }
