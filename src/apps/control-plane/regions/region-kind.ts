@@ -8,12 +8,13 @@ import {
   MAX_REGIONS,
 } from "../../../shared/core/regions.ts";
 import type { ResourceKind } from "../resources/kind.ts";
+import { isHostAllowedByDefault } from "../rights/addresses.ts";
 import { REGION_KIND, type RegionSpec } from "./core/region-spec.ts";
 
 /** Each service is compared with every pattern, and `callers` is copied into the record of each exported service. */
 const MAX_PATTERNS = 256;
 
-export const MAX_ADDRESSES = 16;
+const MAX_ADDRESSES = 16;
 
 export const servicePatterns = z
   .array(
@@ -26,7 +27,15 @@ export const servicePatterns = z
 export const regionAddress = z
   .string()
   .max(300)
-  .refine((text) => (parseHostPort(text)?.port ?? 0) > 0, { error: "is not HOST:PORT" });
+  .refine((text) => (parseHostPort(text)?.port ?? 0) > 0, { error: "is not HOST:PORT" })
+  .refine((text) => isHostAllowedByDefault(parseHostPort(text)?.host ?? "", "127.0.0.1"), {
+    error: "is a wildcard, link-local, metadata or multicast address; give a routable address",
+  });
+
+/** Selects the addresses that a `Region` can store. */
+export function dialableAddresses(addresses: readonly string[]): string[] {
+  return addresses.filter((one) => regionAddress.safeParse(one).success).slice(0, MAX_ADDRESSES);
+}
 
 const schema = z.strictObject({
   export: servicePatterns.optional().meta({

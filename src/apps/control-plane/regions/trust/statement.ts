@@ -30,12 +30,22 @@ const schema = z.object({
   succession: z
     .array(z.object({ cert: z.string(), anchor: z.string(), succession: z.string() }))
     .max(MAX_ROOTS),
-  roots: z.string().refine((pem) => certificatesIn(pem).length > 0),
+  roots: z.string().refine(isRootBundle),
   revoked: z.array(z.string().regex(/^[\w.-]{1,128}$/)),
   relay: regionAddress.optional(),
   relayVersion: z.number(),
   isCompromised: z.boolean(),
 });
+
+/** Node follows issuers through the trusted certificates until one is self-issued, so a cycle would hang an agent. */
+function isRootBundle(pem: string): boolean {
+  const roots = certificatesIn(pem);
+  return (
+    roots.length > 0 &&
+    roots.length <= MAX_ROOTS &&
+    roots.every((one) => one.ca && one.checkIssued(one))
+  );
+}
 
 export type Statement = Omit<JoinedRegion, "name" | "state" | "ownAddresses" | "requestId"> & {
   readonly isCompromised: boolean;
@@ -76,7 +86,7 @@ export function verifyStatement(
   if (statement?.id === link.id) return statement;
   throw new MeshError(
     "UNAUTHENTICATED",
-    "the region's trust data is not signed by its known root or a successor",
+    "the region's trust data is malformed, or not signed by its known root or a successor",
   );
 }
 

@@ -2,6 +2,7 @@ import { beforeAll, expect, test } from "vitest";
 import { generatePrivateKey } from "../../../../identity/tls/keys.ts";
 import {
   type Authority,
+  activeRoot,
   DAY_MS,
   type JoinedRegion,
   trustOf,
@@ -57,6 +58,17 @@ test("a statement is valid only unchanged, from the pinned root and for its link
     "",
   ])
     expect(() => verifyStatement(text, statement)).toThrow("not signed");
+});
+
+test("a statement carries neither a cross-signed root nor a relay that must not be dialled", async () => {
+  const root = activeRoot(eu.authority);
+  const by = { cert: activeRoot(us.authority).cert, key: us.secrets.rootKey };
+  const roots = [{ ...root, anchor: await sign({ type: "cross", by, of: root.cert }) }];
+  for (const text of [
+    signStatement({ ...eu, authority: { ...eu.authority, roots } }, TERMS),
+    signStatement(eu, { ...TERMS, relay: "0.0.0.0:15443" }),
+  ])
+    expect(() => verifyStatement(text, TERMS)).toThrow("malformed");
 });
 
 test("a credential is short-lived, and bound to its link and audience", () => {

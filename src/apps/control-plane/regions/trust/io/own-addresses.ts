@@ -1,7 +1,7 @@
 import { joinHostPort, parseHostPort } from "../../../../../shared/core/host-port.ts";
 import { isLoopback } from "../../../../../shared/core/loopback.ts";
 import { interfaceAddresses } from "../../../../../shared/network/interface-addresses.ts";
-import { MAX_ADDRESSES, regionAddress } from "../../region-kind.ts";
+import { dialableAddresses } from "../../region-kind.ts";
 
 /**
  * Chooses the addresses at which another region is most likely to reach this control plane.
@@ -12,9 +12,9 @@ export function ownAddressesOf(
   dialled: readonly string[],
   listen: string,
 ): string[] {
-  const remote = dialled.filter((one) => regionAddress.safeParse(one).success && !isLoopback(one));
-  const best = [advertised, remote].find(({ length }) => length > 0) ?? boundAddresses(listen);
-  return best.slice(0, MAX_ADDRESSES);
+  const remote = dialled.filter((one) => !isLoopback(one));
+  const choices = [advertised, remote, boundAddresses(listen)].map(dialableAddresses);
+  return choices.find(({ length }) => length > 0) ?? [];
 }
 
 function boundAddresses(listen: string): string[] {
