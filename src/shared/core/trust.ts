@@ -66,9 +66,20 @@ export function mergeTrust(former: MemberTrust, sent: MemberTrust, asked = forme
   const isReceipt = sent.version === former.version && !former.receipt && Boolean(sent.receipt);
   // An earlier release saved this version without its regions.
   const addsRegions = sent.version === former.version && !former.regions && Boolean(sent.regions);
-  if (sent.version <= former.version && !isReceipt && !addsRegions) return former;
+  if (sent.version <= former.version && !isReceipt && !addsRegions)
+    return sent.version === former.version ? withForeignRevocations(former, sent) : former;
   // Replicas of earlier releases send no receipt.
   return { ...sent, receipt: sent.receipt || former.receipt };
+}
+
+/** A replica without a quorum cannot raise the version, but still passes on the revocations of other regions. */
+function withForeignRevocations(former: MemberTrust, sent: MemberTrust): MemberTrust {
+  const regions = former.regions?.map((one) => {
+    const known = new Set(one.revoked);
+    const added = trustOfRegion(sent, one.name)?.revoked.filter((name) => !known.has(name)) ?? [];
+    return added.length === 0 ? one : { ...one, revoked: [...one.revoked, ...added] };
+  });
+  return regions?.some((one, i) => one !== former.regions?.[i]) ? { ...former, regions } : former;
 }
 
 export interface RootCertificateLink {

@@ -78,6 +78,33 @@ test("revocations cross in both directions, although only the importing site dia
   expect(await specsAt(us)).toEqual([SHARED]);
 });
 
+test("a revocation reaches the members of a region that cannot store it", async () => {
+  const [us, eu] = await startPair();
+  onTestFinished(followTrust(eu.operator, systemClock));
+  onTestFinished(() => void vi.restoreAllMocks());
+  await joinRegions(us, eu, SHARED);
+  await waitUntil(() => expect(eu.operator.trust().regions).toHaveLength(1));
+  const { update } = Resources.prototype;
+  const failure = vi.spyOn(Resources.prototype, "update").mockImplementation(function (
+    this: Resources,
+    ...args
+  ) {
+    const isEu = this.store.history.list().some(({ key }) => key.endsWith("/us"));
+    return isEu
+      ? Promise.reject(new MeshError("STORAGE_FAILED", "no quorum"))
+      : update.apply(this, args);
+  });
+  const { version } = eu.operator.trust();
+  const revoked = [await revokeOne(us)];
+  await waitUntil(() =>
+    expect(eu.operator.trust()).toMatchObject({ version, regions: [{ revoked }] }),
+  );
+  failure.mockRestore();
+  await revokeOne(eu);
+  await waitUntil(() => expect(eu.operator.trust().version).toBeGreaterThan(version));
+  expect(eu.operator.trust().regions).toMatchObject([{ revoked }]);
+});
+
 test("trust catches up through five rotations on both sides of a partition", async () => {
   const [us, eu] = await startPair();
   await joinRegions(us, eu);

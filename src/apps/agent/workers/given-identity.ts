@@ -26,10 +26,10 @@ export class WorkerIdentity implements MeshIdentity {
   /** Replaces the credentials. Unchanged parts keep their object identity. */
   replace({ svids, trust }: WorkerCredentials): void {
     const former = this.#credentials;
-    // An upgraded agent receives its regions without a new version.
+    // The regions can change without a new version; see `mergeTrust`.
     const isSameTrust =
       trust.version === former.trust.version &&
-      trust.regions?.length === former.trust.regions?.length;
+      JSON.stringify(trust.regions) === JSON.stringify(former.trust.regions);
     this.#credentials = {
       svids: svids[0].cert === former.svids[0].cert ? former.svids : svids,
       trust: isSameTrust ? former.trust : trust,

@@ -84,6 +84,16 @@ export function withStatement(
   };
 }
 
+/** Applies only a statement's revocations. Unlike new roots, they are safe to use before they are stored. */
+export function withRevocationsOf(
+  authority: Authority,
+  region: JoinedRegion,
+  { version, revoked }: Statement,
+): Authority {
+  if (region.state !== "joined") return authority;
+  return withStatement(authority, region, { ...region, version, revoked, isCompromised: false });
+}
+
 /** Removes the trust data and the unused invitations of a region. */
 export function withoutRegion(authority: Authority, name: string, wallMs: number): Authority {
   const regions = (authority.regions ?? [])

@@ -1,14 +1,15 @@
 import type { ExchangeTrustResponse, TrustOffer } from "../../../../gen/weir/v1/region_link.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import type { JoinedRegion } from "../../identity/core/authority.ts";
+import type { Authority, JoinedRegion } from "../../identity/core/authority.ts";
+import { dialableAddresses } from "../region-kind.ts";
 import { linkIdOf, verifyCredential } from "./credential.ts";
 import type { RegionContacts } from "./region-contacts.ts";
 import { digestOf, signStatement, verifyStatement } from "./statement.ts";
-import { withStatement } from "./transitions.ts";
+import { withRevocationsOf, withStatement } from "./transitions.ts";
 import type { RegionTrustStore } from "./trust-store.ts";
 
-/** A response does not wait longer for the store, because the caller needs this region's revocations in any case. */
+/** An exchange does not wait longer for the store, because revocations must cross in both directions without it. */
 const STORE_PATIENCE_MS = 1_000;
 
 /** Creates and applies trust offers. Each call carries an offer in both directions, so only one region needs to dial. */
@@ -54,9 +55,7 @@ export class TrustExchange {
     // After a rotation, only the statement proves the key that has signed the credential.
     const sender = offer.statement === "" ? region : verifyStatement(offer.statement, region);
     verifyCredential(credential, sender, store.authority.id, this.#clock.wallMs());
-    const patience = Promise.withResolvers<void>();
-    const cancel = this.#clock.after(STORE_PATIENCE_MS, patience.resolve);
-    await Promise.race([this.receive(region, offer), patience.promise]).finally(cancel);
+    await this.receive(region, offer);
     const current = store.linked(region.id);
     if (current.state === "claimed")
       throw new MeshError("NOT_SYNCED", "the inviting region has not stored the join yet");
@@ -64,14 +63,23 @@ export class TrustExchange {
   }
 
   /** Stores the offer of an authenticated region. Never rejects, because the next exchange repeats the offer. */
-  async receive({ id, name }: JoinedRegion, { statement, addresses }: TrustOffer): Promise<void> {
-    const store = this.#store;
+  async receive(region: JoinedRegion, offer: TrustOffer): Promise<void> {
+    const patience = Promise.withResolvers<boolean>();
+    const cancel = this.#clock.after(STORE_PATIENCE_MS, () => patience.resolve(false));
+    if (await Promise.race([this.#save(region, offer), patience.promise]).finally(cancel)) return;
     try {
-      await store.update((authority) => {
-        const region = authority.regions?.find((one) => one.id === id);
-        if (region === undefined || statement === "") return authority;
-        return withStatement(authority, region, verifyStatement(statement, region));
-      });
+      this.#store.ca.shared.applyUnstored(changeBy(offer, region.id, withRevocationsOf));
+    } catch (error) {
+      this.#contacts.failed(region.id, (error as Error).message);
+    }
+  }
+
+  /** @returns whether the offer was stored */
+  async #save({ id, name }: JoinedRegion, offer: TrustOffer): Promise<boolean> {
+    const store = this.#store;
+    const addresses = dialableAddresses(offer.addresses);
+    try {
+      await store.update(changeBy(offer, id, withStatement));
       if (
         addresses.length > 0 &&
         store.trusted(name)?.id === id &&
@@ -79,8 +87,22 @@ export class TrustExchange {
       )
         await store.updateSpec(name, (spec) => spec && { addresses, ...spec });
       this.#contacts.heard(id);
+      return true;
     } catch (error) {
       this.#contacts.failed(id, `its trust data cannot be stored: ${(error as Error).message}`);
+      return false;
     }
   }
+}
+
+function changeBy(
+  { statement }: TrustOffer,
+  id: string,
+  apply: typeof withStatement,
+): (authority: Authority) => Authority {
+  return (authority) => {
+    const region = authority.regions?.find((one) => one.id === id);
+    if (region === undefined || statement === "") return authority;
+    return apply(authority, region, verifyStatement(statement, region));
+  };
 }

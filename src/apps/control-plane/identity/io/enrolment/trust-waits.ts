@@ -19,13 +19,18 @@ export class TrustLongPolls {
   constructor(shared: SharedAuthority, members: MemberVerifier, clock: Clock) {
     this.#members = members;
     this.#clock = clock;
+    let formerRegions = JSON.stringify(members.trust.regions);
     shared.onChange(() => {
       const { version } = members.trust;
-      for (const [end, known] of this.#waiting) if (known < version) end();
+      // Another region's revocations arrive without a new version while they cannot be stored.
+      const regions = JSON.stringify(members.trust.regions);
+      const hasRegionNews = regions !== formerRegions;
+      formerRegions = regions;
+      for (const [end, known] of this.#waiting) if (known < version || hasRegionNews) end();
     });
   }
 
-  /** Resolves when the trust version exceeds `known`, or after a timeout. @throws MeshError LIMIT_REACHED */
+  /** Resolves when the trust version exceeds `known`, when a region changes, or after a timeout. @throws MeshError LIMIT_REACHED */
   async newerThan(known: number, holder: string, signal: AbortSignal): Promise<void> {
     if (known < this.#members.trust.version || signal.aborted) return;
     if ((this.#counts.get(holder) ?? 0) >= MAX_A_HOLDER)

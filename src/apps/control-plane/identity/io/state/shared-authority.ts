@@ -130,6 +130,14 @@ export class SharedAuthority {
     if (refusals?.id === authority.id) this.#add(refusals);
   }
 
+  /** Applies a change that withdraws trust, although it cannot be stored yet. A newer stored state replaces it. */
+  applyUnstored(change: (authority: Authority) => Authority): void {
+    const authority = change(this.#open.authority);
+    if (authority === this.#open.authority) return;
+    this.#open = { ...this.#open, authority };
+    this.#notify();
+  }
+
   /** Generates a replica key that is used once the CA secrets are encrypted for it. @returns the public key */
   async nextKey(): Promise<string> {
     // Reuse the pending key: a write with an unknown outcome may have used it.
