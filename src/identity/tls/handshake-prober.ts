@@ -5,6 +5,8 @@ import { runProbeWithTimeout } from "../../shared/probe/settle-probe.ts";
 import type { TlsDialer } from "./endpoint-tls.ts";
 import { RENEWAL_PROTOCOL } from "./renewal-protocol.ts";
 
+const NOT_TRUSTED = "it does not trust this region; run `weir regions` in its region";
+
 /** Creates a prober that passes when the endpoint's agent has proved its identity. The application sees no connection. */
 export function createHandshakeProber(dialer: TlsDialer): ViaAgentProber {
   return ({ address, port, tls }, timeoutMs, signal) =>
@@ -18,7 +20,15 @@ export function createHandshakeProber(dialer: TlsDialer): ViaAgentProber {
         replace: () => undefined,
       });
       socket.on("error", fail);
-      socket.on("secureConnect", () => settle(true, "handshake completed"));
+      const pass = (): void => settle(true, "handshake completed");
+      if (tls.region === undefined) socket.on("secureConnect", pass);
+      else
+        socket.on("secureConnect", () => {
+          // In TLS 1.3, the client finishes before the server has checked its certificate. A region that has
+          // disconnected this one closes the connection instead of answering an empty renewal.
+          socket.on("data", pass).on("end", () => settle(false, NOT_TRUSTED));
+          socket.write("\n");
+        });
       return () => socket.destroy();
     });
 }

@@ -4,6 +4,7 @@ import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import type { InboundCaller, Svid } from "../../../src/identity/mesh-identity.ts";
 import { TlsDialer } from "../../../src/identity/tls/endpoint-tls.ts";
+import { createHandshakeProber } from "../../../src/identity/tls/handshake-prober.ts";
 import { MutualTlsAcceptor } from "../../../src/identity/tls/mesh-port.ts";
 import { splitHostPort } from "../../../src/shared/core/host-port.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
@@ -38,8 +39,11 @@ async function aPort(region: Name, acceptsRegions = true) {
   const mesh = new MutualTlsAcceptor(identity, ORDERS, acceptsRegions ? () => () => {} : undefined);
   let next = Promise.withResolvers<InboundCaller>();
   const options = { name: "test", flag: "", certificates: mesh.certificates, tls: MESH_SERVER_TLS };
-  const listener = await listen("127.0.0.1:0", { ...options, acceptsRelay: true }, (socket) =>
-    next.resolve(mesh.identifyCaller(socket, () => {})),
+  const listener = await listen(
+    "127.0.0.1:0",
+    { ...options, acceptsRelay: true, protocols: ["weir-renew"] },
+    (socket) =>
+      mesh.tryHandleRenewal(socket) || next.resolve(mesh.identifyCaller(socket, () => {})),
   );
   onTestFinished(() => listener.stop());
   const place = splitHostPort(listener.bound);
@@ -131,4 +135,16 @@ test("a port without plaintext also admits only other regions through a relay", 
   };
   expect((await relayed("us")).distrust).toBeUndefined();
   expect((await relayed("eu")).distrust).toContain("through the relay");
+});
+
+test("a probe fails once the instance's region has disconnected the caller's region", async () => {
+  const { identity, place } = await aPort("us");
+  const prober = createHandshakeProber(new TlsDialer(await memberOf("eu", "web")));
+  const tls = { kind: "mesh", service: ORDERS, isTcp: false, region: "us" } as const;
+  const address = { kind: "ip", value: place.host } as const;
+  const target = { address, port: place.port, tls, protocol: "tcp", key: "" } as const;
+  const probe = () => prober(target, 10_000, new AbortController().signal);
+  expect(await probe()).toMatchObject({ ok: true });
+  identity.change({ regions: [] });
+  expect(await probe()).toMatchObject({ ok: false });
 });
