@@ -45,6 +45,7 @@ export class Pick {
     this.metadata = load.endpoint.metadata;
     this.load = load;
     this.#service = service;
+    service.hasDirectPicks = true;
     this.#clock = clock;
     this.#startedAtMs = clock.nowMs();
     service.begin(load, this.#startedAtMs);

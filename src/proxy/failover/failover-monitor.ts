@@ -17,6 +17,14 @@ const SILENCE_MS = 1_000;
 /** The longest pause between the trial requests of a local instance, so that a failover ends within 10 s. */
 const TRIAL_INTERVAL_MS = 4_000;
 
+/** Keeps the last local instance from becoming safe to stop. */
+const DIRECT_PICKS = {
+  isUnreachable: true,
+  isForbidden: false,
+  reason:
+    "`mesh.pick()` returns only local instances; use `fetch`, the dispatcher or a gRPC channel",
+};
+
 interface Dependencies {
   readonly table: ServiceTable;
   readonly ejections: UnreachableEjector;
@@ -86,7 +94,7 @@ export class FailoverMonitor {
     }
     return failover.targets.flatMap(({ entry: { upstream: target }, skipsTcp }) => {
       if (target.imported === undefined || (skipsTcp && traffic === "tcp")) return [];
-      const obstacle = obstacleOf(target.imported);
+      const obstacle = local.hasDirectPicks ? DIRECT_PICKS : obstacleOf(target.imported);
       if (obstacle.reason === "" && target !== active) return [];
       return {
         service: local.key,

@@ -59,6 +59,8 @@ export class UpstreamService {
   fallback: (() => readonly EndpointLoad[]) | undefined;
   /** Set if the service's requests may go to other regions. */
   failover: ServiceFailover | undefined;
+  /** Whether the program has picked an endpoint in order to connect to it directly. Such requests cannot fail over. */
+  hasDirectPicks = false;
   /** Set if the service belongs to another region. */
   imported: ImportState | undefined;
   /** Whether an instance has ever replied on a TCP connection. Until then, the protocol may be one that has no replies. */
