@@ -113,7 +113,16 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers {
     const service = this.#services.get(key);
     if (service === undefined) return;
     service.isRegistered = false;
-    if (!this.#virtual.has(key) && !this.#keptListed.has(key)) this.#stage(key).stageEnd();
+    if (this.#virtual.has(key)) return;
+    // Followers must hear of the change even if the service stays listed, because `isOwn` has changed.
+    this.#staged.add(service);
+    if (!this.#keptListed.has(key)) service.stageEnd();
+  }
+
+  /** Whether the service would also exist without `keepListed`. */
+  isOwn({ key, exists }: ServiceView): boolean {
+    if (!this.#keptListed.has(key)) return exists;
+    return exists && (this.#virtual.has(key) || this.#services.get(key)?.isRegistered === true);
   }
 
   /** Sets the services that can fail over, and therefore exist without instances. `publish` sends the change. */

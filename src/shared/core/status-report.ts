@@ -95,6 +95,27 @@ export const EMPTY_STATUS: LocalStatus = {
   failovers: [],
 };
 
+function isBlocked({ isUnreachable, isForbidden, isCaller }: FailoverReport): boolean {
+  return isUnreachable || (isForbidden && isCaller);
+}
+
+/**
+ * Returns why the agent may be unable to fail over to the target; `undefined` if it reports no obstacle.
+ * @param mayCall whether the agent counts as a caller before its first request
+ */
+export function failoverObstacle(
+  { failovers }: LocalStatus,
+  target: string,
+  mayCall: boolean,
+): string | undefined {
+  const blocked = failovers.filter(isBlocked);
+  const entry = blocked.find((one) => one.target === target);
+  if (entry !== undefined) return entry.isCaller || mayCall ? entry.reason : undefined;
+  return blocked.length < MAX_ENTRIES
+    ? undefined
+    : "it has more unusable targets than it can report";
+}
+
 export function hasInstanceProblem({ healthCheck, protocolMismatch }: InstanceReport): boolean {
   return healthCheck?.isPassing === false || protocolMismatch !== undefined;
 }
@@ -161,7 +182,10 @@ export function sanitizeStatus({
         isBlocking,
       })),
     failovers: failovers
-      .toSorted((a, b) => Number(b.isCaller) - Number(a.isCaller))
+      .toSorted(
+        (a, b) =>
+          Number(isBlocked(b)) - Number(isBlocked(a)) || Number(b.isCaller) - Number(a.isCaller),
+      )
       .slice(0, MAX_ENTRIES)
       .map((one) => ({
         ...one,

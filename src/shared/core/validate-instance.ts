@@ -1,3 +1,4 @@
+import type { Endpoint } from "./endpoint.ts";
 import { type Instance, type Locality, MAX_NATIVE_LENGTH, type Port } from "./instance.ts";
 import { quoteUntrusted } from "./text.ts";
 import { checkAddress } from "./validate-address.ts";
@@ -56,6 +57,19 @@ export function instanceViolations(
   return addNestedViolations(undefined, path, found);
 }
 
+/** Applies the limits of a registration to the texts and ports of an endpoint that another cluster has sent. */
+export function endpointViolations(
+  endpoint: Endpoint,
+  isIp: (text: string) => boolean,
+): Violations {
+  let found = checkInstanceId(undefined, "id", endpoint.id);
+  found = checkAddress(found, "address", endpoint.address, isIp);
+  found = checkPorts(found, endpoint);
+  found = checkLocality(found, "locality", endpoint.locality);
+  found = checkMetadata(found, "metadata", endpoint.metadata);
+  return checkInstanceId(found, "registration_id", endpoint.registrationId);
+}
+
 /** An empty part of a locality is valid, and means unknown. */
 export function checkLocality(found: Violations, field: string, locality: Locality): Violations {
   let inner = checkLocalityPart(undefined, "region", locality.region);
@@ -70,7 +84,10 @@ function checkLocalityPart(found: Violations, field: string, part: string): Viol
   return addViolation(found, field, `${quoteUntrusted(part)} is not allowed; ${rule}`);
 }
 
-function checkPorts(found: Violations, { ports, address }: Instance): Violations {
+function checkPorts(
+  found: Violations,
+  { ports, address }: Pick<Instance, "ports" | "address">,
+): Violations {
   if (ports.length === 0 || ports.length > MAX_PORTS) {
     return addViolation(found, "ports", `${ports.length} ports; give 1 to ${MAX_PORTS}`);
   }

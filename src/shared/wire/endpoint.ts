@@ -89,8 +89,14 @@ function versionToWire(version: ContentVersion = []): bigint[] {
   return version.map(BigInt);
 }
 
+/** Twice as many as this release sends. */
+const MAX_VERSION_PARTS = 8;
+
 function versionFromWire(numbers: readonly bigint[]): Pick<Endpoint, "contentVersion"> {
-  return numbers.length === 0 ? {} : { contentVersion: numbers.map(Number) };
+  if (numbers.length === 0) return {};
+  // The largest 64-bit numbers round up to a value that a replica could not encode for its agents.
+  const parts = numbers.slice(0, MAX_VERSION_PARTS);
+  return { contentVersion: parts.map((one) => Math.min(Number(one), Number.MAX_SAFE_INTEGER)) };
 }
 
 const STATE_CODES: Readonly<Record<EndpointState, StateCode>> = {

@@ -55,6 +55,10 @@ const sharedMetadata = createInterner((metadata: Metadata) => {
 /** Checks only the form, because agents may know more policies and parameters than this server. */
 const POLICY = /^[a-z][a-z0-9_]{0,62}(\?[!-~]{1,190})?$/;
 
+export function isPolicyText(text: string): boolean {
+  return text === "" || POLICY.test(text);
+}
+
 /**
  * Validates an instance from a registration and fills in defaults. An empty registration_id and
  * generation 0 stay as they are, because the registry derives them.
@@ -153,7 +157,7 @@ export function defaultsFromWire(
   if (message === undefined) return undefined;
   const { protocol, policy } = message;
   if (policy === "" && protocol === ProtocolCode.PROTOCOL_UNSPECIFIED) return undefined;
-  if (policy !== "" && !POLICY.test(policy)) {
+  if (!isPolicyText(policy)) {
     const description = `${quoteUntrusted(policy)} is not a policy name; use one like adaptive`;
     throw invalidArgument([{ field: `${path}.policy`, description }]);
   }
@@ -181,6 +185,6 @@ export function decodeDefaults(bytes: Uint8Array): ServiceDefaults | undefined {
   return bytes.length === 0 ? undefined : uncheckedDefaults(ServiceDefaultsMessage.decode(bytes));
 }
 
-function isIp(text: string): boolean {
+export function isIp(text: string): boolean {
   return isIP(text) !== 0;
 }

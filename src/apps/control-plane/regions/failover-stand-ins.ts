@@ -1,3 +1,4 @@
+import { agentIdOf } from "../../../discovery/core/drain-state/agent-run.ts";
 import type {
   PendingAgent,
   ServiceAgent,
@@ -16,6 +17,7 @@ import {
   readRegionRecord,
 } from "../../../shared/core/regions.ts";
 import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
+import { failoverObstacle } from "../../../shared/core/status-report.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import type { StatusReports } from "../status/status-reports.ts";
 import type { Imports } from "./imports.ts";
@@ -24,7 +26,7 @@ export interface FailoverStandInsOptions {
   readonly clock: Clock;
   readonly discovery: Discovery;
   readonly imports: Imports;
-  readonly statusReports: Pick<StatusReports, "failovers">;
+  readonly statusReports: Pick<StatusReports, "all">;
 }
 
 interface UsableTarget {
@@ -70,21 +72,20 @@ export class FailoverStandIns implements StandIns {
       const detail = `it cannot fail over to ${key}, because ${why}`;
       return why === "" ? [] : [{ agentId: agent.agentId, kind: "last-endpoint", detail }];
     });
-    if (pending.length === 0) pending.push(...this.#blockedAgents(key));
+    if (pending.length === 0) pending.push(...this.#blockedAgents(key, agents));
     if (pending.length === 0) return this.#handoverOf(view, target).version ?? [];
     this.#handovers.delete(view);
     return pending;
   }
 
-  #blockedAgents(key: ServiceKey): PendingAgent[] {
-    return this.#options.statusReports
-      .failovers()
-      .filter((one) => one.target === key && one.isCaller && (one.isUnreachable || one.isForbidden))
-      .map(({ agentId, reason }) => ({
-        agentId,
-        kind: "last-endpoint",
-        detail: `it cannot fail over to ${key}: ${reason}`,
-      }));
+  /** @param agents this replica's watchers of the local service, which may not have sent a request yet */
+  #blockedAgents(key: ServiceKey, agents: readonly ServiceAgent[] = []): PendingAgent[] {
+    const callerIds = new Set(agents.filter(callerOf).map(({ agentId }) => agentIdOf(agentId)));
+    return this.#options.statusReports.all().flatMap(({ agentId, report }): PendingAgent[] => {
+      const why = failoverObstacle(report, key, callerIds.has(agentId));
+      if (why === undefined) return [];
+      return [{ agentId, kind: "last-endpoint", detail: `it cannot fail over to ${key}: ${why}` }];
+    });
   }
 
   #targetsOf({ service, instanceId }: DrainQuestion): UsableTarget[] {
@@ -119,15 +120,22 @@ export class FailoverStandIns implements StandIns {
   }
 }
 
+/** Returns the agent's service, unless it is the watched service, which an instance's agent watches for its access rules. */
+function callerOf(agent: ServiceAgent): ServiceKey | undefined {
+  if (!(agent instanceof Subscription)) return undefined;
+  const { watcher, view } = agent as StreamSubscription;
+  const caller = parseSpiffeId(watcher.hello.identity ?? "")?.name as ServiceKey | undefined;
+  return caller === view.key ? undefined : caller;
+}
+
 function whyNoFailover(agent: ServiceAgent, { view, since, callers }: UsableTarget): string {
   // The drain waits for such an agent anyway, unless another replica now reports on it.
   if (agent.lostForMs !== undefined && agent.callsBefore === undefined) return "";
   const own = agent instanceof Subscription ? (agent as StreamSubscription) : undefined;
   if (!own?.watcher.can(REGIONS_CAPABILITY))
     return "only agents, gateways and libraries of this release with an identity can";
-  const caller = parseSpiffeId(own.watcher.hello.identity ?? "")?.name as ServiceKey | undefined;
-  // An instance's agent watches its own service for the access rules.
-  if (caller !== undefined && caller !== own.view.key && !matchesService(callers, caller))
+  const caller = callerOf(agent);
+  if (caller !== undefined && !matchesService(callers, caller))
     return `the other region's callers do not include ${caller}`;
   const imported = own.watcher.subscriptions.get(view.key);
   const isKnown =

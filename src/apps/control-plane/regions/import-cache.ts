@@ -14,6 +14,7 @@ import {
   splitServiceKey,
 } from "../../../shared/core/names.ts";
 import { readRegionRecord } from "../../../shared/core/regions.ts";
+import { isPolicyText } from "../../../shared/wire/instance.ts";
 import { DEFAULT_QUOTAS } from "../rights/core/rulebook.ts";
 import { regionRecord } from "./core/derived-records.ts";
 import { servicePatterns } from "./region-kind.ts";
@@ -136,7 +137,7 @@ export class ImportCache implements WatchedServices {
     }
     const service = Object.assign(
       known ?? { key, set: new EndpointSet(), isCurrent: false, count: 0, isOverQuota: false },
-      { defaults: record.defaults, callers: callersOf(record) },
+      { defaults: defaultsOf(record), callers: callersOf(record) },
     );
     this.#services.set(key, service);
     return service;
@@ -175,6 +176,14 @@ export class ImportCache implements WatchedServices {
     this.#count += count - service.count;
     service.count = count;
   }
+}
+
+function defaultsOf({
+  defaults,
+}: {
+  readonly defaults?: ServiceDefaults | undefined;
+}): ServiceDefaults | undefined {
+  return defaults && !isPolicyText(defaults.policy) ? { ...defaults, policy: "" } : defaults;
 }
 
 /** An unreadable record allows no caller, so that no request fails over to a region that may reject it. */

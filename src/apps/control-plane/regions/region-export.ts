@@ -103,7 +103,8 @@ export class RegionExport implements WatchService {
   /** Copies a new version of a local service. @returns whether the region watches the service */
   changed(view: ServiceView, before: number): boolean {
     const { key, serviceVersion } = view;
-    if (!view.exists || !isExported(this.#spec, key)) {
+    // A service that is listed only for its failover would export an imported name, and keep it alive in both regions.
+    if (!this.#source.isOwn(view) || !isExported(this.#spec, key)) {
       this.#recordVersions.delete(key);
       this.#copies.delete(key);
       return false;

@@ -10,11 +10,13 @@ import { isLoopback } from "../../../shared/core/loopback.ts";
 import { isInstanceId, type ServiceKey } from "../../../shared/core/names.ts";
 import type { Random } from "../../../shared/core/random.ts";
 import { importKey } from "../../../shared/core/regions.ts";
+import { endpointViolations } from "../../../shared/core/validate-instance.ts";
 import { VersionVector } from "../../../shared/core/version-vector.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { NameResolver } from "../../../shared/network/name-resolver.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { RetriedSave } from "../../../shared/timing/retried-save.ts";
+import { isIp } from "../../../shared/wire/instance.ts";
 import { isHostAllowedByDefault } from "../rights/addresses.ts";
 import { isExportable } from "./core/exported-endpoints.ts";
 import { END_OF_LIST, type ForeignService, ImportCache } from "./import-cache.ts";
@@ -169,12 +171,16 @@ export class RegionImport {
     const key = importKey(service.key, name);
     if (key === undefined) return;
     const [view, listed] = [published.find(key), service.set.endpoints()];
-    const allowed = listed.filter((one) => view?.get(one.id) === one || this.#isAllowed(one));
-    published.replace(key, allowed, removals);
+    const refusals = listed.map((one) =>
+      view?.get(one.id) === one ? undefined : this.#whyRefused(one),
+    );
+    const allowed = listed.filter((_, i) => refusals[i] === undefined);
+    const reasons = removals.filter(({ registrationId }) => isInstanceId(registrationId));
+    published.replace(key, allowed, reasons);
     this.#saver.saveLater();
     if (allowed.length === listed.length) this.#omissions.delete(service.key);
     else {
-      const why = `${listed.length - allowed.length} of the instances of ${service.key} are not imported, because loopback, link-local, metadata and multicast addresses are refused; register them with a routable address`;
+      const why = `${listed.length - allowed.length} of the instances of ${service.key} are not imported, because ${refusals.find(Boolean)}`;
       this.#omissions.set(service.key, why);
     }
   }
@@ -188,14 +194,12 @@ export class RegionImport {
     onChange();
   }
 
-  #isAllowed(endpoint: Endpoint): boolean {
-    const { id, registrationId, address } = endpoint;
+  #whyRefused(endpoint: Endpoint): string | undefined {
+    const [violation] = endpointViolations(endpoint, isIp) ?? [];
+    if (violation !== undefined || !isExportable(endpoint))
+      return `their field ${violation?.field ?? "metadata"} is invalid in this release; run the same release in both regions`;
     const peerHost = this.#addresses.every(isLoopback) ? "127.0.0.1" : "";
-    return (
-      isExportable(endpoint) &&
-      isInstanceId(id) &&
-      isInstanceId(registrationId) &&
-      isHostAllowedByDefault(address.value, peerHost)
-    );
+    if (isHostAllowedByDefault(endpoint.address.value, peerHost)) return undefined;
+    return "loopback, link-local, metadata and multicast addresses are refused; register them with a routable address";
   }
 }

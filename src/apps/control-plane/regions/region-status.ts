@@ -8,6 +8,9 @@ import type { Imports } from "./imports.ts";
 
 const MAX_PROBLEMS = 20;
 
+/** The kinds that only the region of a service's instances can enforce. */
+const EXPORTER_KINDS: readonly string[] = ["Access", "BackendTls"];
+
 /** One replica's view of the services that it shares with a region. */
 export interface RegionStatus {
   readonly name: string;
@@ -34,22 +37,31 @@ interface Sources {
   readonly discovery: Discovery;
   readonly imports: Imports;
   readonly nowMs: number;
+  readonly hasResource: (kind: string, service: ServiceKey) => boolean;
 }
 
 export function regionStatusOf(
   name: string,
   spec: RegionSpec,
-  { discovery, imports, nowMs }: Sources,
+  { discovery, imports, nowMs, hasResource }: Sources,
 ): RegionStatus {
   const running = imports.from(name);
-  const exported = discovery.views().filter(({ key, exists }) => exists && isExported(spec, key));
+  const exported = discovery
+    .views()
+    .filter((view) => discovery.isOwn(view) && isExported(spec, view.key));
   const imported = imports.published
     .views()
     .filter(({ key, exists }) => exists && splitImportKey(key)?.region === name);
   const hidden = imported
     .filter(({ key }) => !imports.covers(key))
     .map(({ key }) => `a local service named ${key} hides the import; rename that service`);
-  const problems = [...failoverProblems(name, spec, imports), ...hidden];
+  const ignored = imported.flatMap(({ key }) =>
+    EXPORTER_KINDS.filter((kind) => imports.covers(key) && hasResource(kind, key)).map(
+      (kind) =>
+        `the ${kind} of ${key} does not apply to instances in another region; apply it in that region instead`,
+    ),
+  );
+  const problems = [...failoverProblems(name, spec, imports), ...hidden, ...ignored];
   return {
     name,
     spec,

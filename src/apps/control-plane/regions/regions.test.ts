@@ -12,6 +12,8 @@ import type { WatchSource } from "../../../client/watch-source.ts";
 import type { RegistrationId, ServiceKey } from "../../../shared/core/names.ts";
 import { readRegionRecord } from "../../../shared/core/regions.ts";
 import { resourceKey } from "../../../shared/core/resource.ts";
+import { EMPTY_STATUS, sanitizeStatus } from "../../../shared/core/status-report.ts";
+import { encodeEndpoint, endpointFromWire, endpointToWire } from "../../../shared/wire/endpoint.ts";
 import type { RegionSpec } from "./core/region-spec.ts";
 
 const ORDERS = "default/orders" as ServiceKey;
@@ -170,9 +172,49 @@ describe("exports and imports", () => {
     expect(us.plane.regions.status()).toMatchObject([
       {
         exported: [{ service: ORDERS, instanceCount: 2, unexportableCount: 1 }],
-        imported: [{ service: "default/orders--eu", instanceCount: 0 }],
+        imported: [],
       },
     ]);
+  });
+
+  it("forgets a deleted service, although both regions share everything", async () => {
+    const all = { export: ["*"], failover: ["*"] };
+    const { us, eu, pass } = await twoRegions(all, all);
+    const { discovery } = us.plane;
+    const cart = "default/cart" as ServiceKey;
+    const exists = () => [us, eu].map(({ plane }) => plane.discovery.find(cart)?.exists === true);
+    for (const isVirtual of [true, false]) {
+      discovery.attach(cart, [], isVirtual);
+      discovery.commit();
+      await pass();
+      expect(exists()).toEqual([isVirtual, isVirtual]);
+    }
+  });
+
+  it("passes no malformed or oversized data on to agents", async () => {
+    const { us, eu, pass } = await twoRegions();
+    const { discovery } = us.plane;
+    for (const valid of eu.imported().map(endpointToWire)) {
+      const metadata = new Map([...valid.metadata, ["note", "x".repeat(5_000)]]);
+      discovery.republish(ORDERS, endpointFromWire({ ...valid, id: "large", metadata }));
+      const newest = endpointFromWire({ ...valid, contentVersion: [2n ** 64n - 1n] });
+      expect(() => encodeEndpoint(newest)).not.toThrow();
+    }
+    discovery.serviceChanged({
+      key: ORDERS,
+      defaults: { protocol: "http1", policy: "x".repeat(5_000) },
+    });
+    discovery.commit();
+    await pass();
+    expect(ids(eu.imported())).toEqual(["u1"]);
+    expect(eu.plane.regions.imports.published.find(IMPORT)?.defaults?.policy).toBe("");
+    expect(eu.plane.regions.status()[0]?.problems.join()).toContain("metadata is invalid");
+  });
+
+  it("reports an Access that names an import", async () => {
+    const { eu } = await twoRegions();
+    await eu.write("Access", "orders--us", { allow: [] });
+    expect(eu.plane.regions.status()[0]?.problems.join()).toContain("apply it in that region");
   });
 
   it("withdraws an export, and offers it again", async () => {
@@ -276,6 +318,26 @@ describe("the drain of a last instance", () => {
       expect(pending.map(({ detail }) => detail).join()).toContain(why);
     },
   );
+
+  it.each([
+    ["has not called yet", { isCaller: false }, 0, {}],
+    ["has many active failovers", {}, 100, { isUnreachable: false, isActive: true }],
+    ["has too many obstacles to report", {}, 100, {}],
+  ])("waits for an agent that cannot reach the target and %s", async (_, own, length, other) => {
+    const { eu, pass } = await twoRegions();
+    eu.add("e1");
+    const flags = { isActive: false, isUnreachable: true, isForbidden: false, isCaller: true };
+    const entry = { ...flags, service: ORDERS, target: IMPORT, reason: "no route" };
+    const others = Array.from({ length }, (_, i) => ({ ...entry, ...other, target: `t${i}` }));
+    const status = sanitizeStatus({
+      ...EMPTY_STATUS,
+      failovers: [...others, { ...entry, ...own }],
+    });
+    eu.plane.statusReports.open("agentregions", "").report({ ...status, sequence: 1 });
+    const { answer, result } = drain(eu, "e1");
+    await pass(2_500, answer);
+    expect((await result).pending.map(({ detail }) => detail).join()).toContain("cannot fail over");
+  });
 
   it("is not safe in both regions at once", async () => {
     const { us, eu, pass } = await twoRegions();

@@ -5,7 +5,7 @@ import type { Follower } from "../../../discovery/follower.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import { serviceOfPattern, splitImportKey } from "../../../shared/core/regions.ts";
-import { splitResourceKey } from "../../../shared/core/resource.ts";
+import { resourceKey, splitResourceKey } from "../../../shared/core/resource.ts";
 import type { Resources } from "../resources/resources.ts";
 import {
   derivedRecordsOf,
@@ -74,10 +74,12 @@ export class Regions implements RegionExports, Follower {
   }
 
   status(): RegionStatus[] {
-    const { discovery, clock } = this.#options;
+    const { discovery, clock, resources } = this.#options;
+    const hasResource = (kind: string, service: ServiceKey): boolean =>
+      resources.store.history.get(resourceKey(kind, service)) !== undefined;
     const { imports } = this;
     return Array.from(this.#specs, ([name, spec]) =>
-      regionStatusOf(name, spec, { discovery, imports, nowMs: clock.nowMs() }),
+      regionStatusOf(name, spec, { discovery, imports, hasResource, nowMs: clock.nowMs() }),
     );
   }
 
