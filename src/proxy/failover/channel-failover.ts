@@ -12,6 +12,7 @@ export class ChannelFailover {
   readonly #channel: RoutedCallContext;
   /** The calls whose next attempt must not risk another refusal by a local instance. */
   readonly #overdue = new WeakSet<CallRequest>();
+  #refusedAtMs = Number.POSITIVE_INFINITY;
   readonly #targets = new WeakMap<CallRequest, UpstreamService>();
 
   constructor(called: UpstreamService, channel: RoutedCallContext) {
@@ -55,9 +56,15 @@ export class ChannelFailover {
     const { upstream, load } = endpoint;
     if (!upstream.imported && !(upstream.failover && isBehindAgent(load.endpoint))) return;
     endpoint.eject("it refused the stream");
+    if (upstream.imported) return;
     // gRPC repeats a refused call only once. The call stays local only if the other instances have outlasted this one.
-    const hasProvenOthers = load.isUnproven && upstream.usable.every((other) => !other.isUnproven);
-    if (!upstream.imported && !hasProvenOthers) this.#overdue.add(request);
+    // That requires a response since the previous refusal, because an instance without calls may have failed unnoticed.
+    const hasProvenOthers =
+      load.isUnproven &&
+      upstream.usable.every((other) => !other.isUnproven) &&
+      upstream.usable.some((other) => other.respondedAtMs > this.#refusedAtMs);
+    this.#refusedAtMs = this.#channel.clock.nowMs();
+    if (!hasProvenOthers) this.#overdue.add(request);
   }
 
   /** Returns the import that received the call's last attempt, if the call failed over. */
