@@ -31,7 +31,7 @@ export class ChannelFailover {
     const nowMs = channel.clock.nowMs();
     const unreached = unready.filter(({ isDown }) => isDown).map(({ load }) => load);
     const local = route?.serviceWithout(unreached, nowMs) ?? this.#called;
-    const query: FailoverQuery = {
+    const query: FailoverQuery<UpstreamService> = {
       traffic: "grpc",
       unreached,
       isOverdue: this.#overdue.has(request),

@@ -1,34 +1,39 @@
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
 import { matchesService, readRegionRecord } from "../../shared/core/regions.ts";
-import type { ServiceEntry, ServiceTable } from "../upstream/service-table.ts";
+import type { ServiceRecord } from "../upstream/service-record.ts";
 import { ServiceFailover } from "./service-failover.ts";
 
 /** How long requests wait for a new target's first update, which normally takes one round trip. */
 const TARGET_WAIT_MS = 2_000;
 
+interface Subscriptions {
+  subscribe(
+    namespace: string,
+    service: string,
+  ): (ServiceRecord & { readonly origin: string }) | undefined;
+  follow(entry: ServiceRecord, listener: () => void): () => void;
+}
+
 /** Applies the records `Import` and `Failover` to a table's services, and keeps the targets subscribed. */
 export class FailoverLinks {
-  readonly #table: Pick<ServiceTable, "subscribe" | "follow">;
+  readonly #table: Subscriptions;
   readonly #identity: () => ServiceKey | undefined;
   /** For each service that may fail over, the functions that let the table forget its targets. */
-  readonly #releases = new Map<ServiceEntry, (() => void)[]>();
+  readonly #releases = new Map<ServiceRecord, (() => void)[]>();
 
   /** @param identity returns the service in this process's certificate */
-  constructor(
-    table: Pick<ServiceTable, "subscribe" | "follow">,
-    identity: () => ServiceKey | undefined,
-  ) {
+  constructor(table: Subscriptions, identity: () => ServiceKey | undefined) {
     this.#table = table;
     this.#identity = identity;
   }
 
   /** Returns the services that may fail over. */
-  entries(): Iterable<ServiceEntry> {
+  entries(): Iterable<ServiceRecord> {
     return this.#releases.keys();
   }
 
   /** Call after the service's resources have changed. */
-  update(entry: ServiceEntry, nowMs: number): void {
+  update(entry: ServiceRecord, nowMs: number): void {
     const { upstream, resources } = entry;
     const imported = readRegionRecord(resources, "Import");
     const own = imported && this.#identity();
@@ -56,13 +61,13 @@ export class FailoverLinks {
     failover.minInstances = minInstancesOf(entry);
   }
 
-  release(entry: ServiceEntry): void {
+  release(entry: ServiceRecord): void {
     for (const release of this.#releases.get(entry) ?? []) release();
     this.#releases.delete(entry);
   }
 }
 
-function minInstancesOf({ resources }: ServiceEntry): number {
+function minInstancesOf({ resources }: ServiceRecord): number {
   const spec = resources?.find(({ kind }) => kind === "Policy")?.spec ?? "{}";
   const { minInstances } = JSON.parse(spec) as { readonly minInstances?: unknown };
   return typeof minInstances === "number" ? Math.max(1, minInstances) : 1;

@@ -70,7 +70,7 @@ export class FailoverMonitor {
     }
   }
 
-  #failBack(local: UpstreamService, { used }: ServiceFailover): void {
+  #failBack(local: UpstreamService, { used }: ServiceFailover<UpstreamService>): void {
     if (used.size === 0 || local.candidates.every(({ isUnproven }) => isUnproven)) return;
     if (local.settings.closeConnectionsOn?.includes("failback"))
       for (const target of used) this.#deps.longConnections.failBack(target);
@@ -79,7 +79,7 @@ export class FailoverMonitor {
 
   #reviewTargets(
     local: UpstreamService,
-    failover: ServiceFailover,
+    failover: ServiceFailover<UpstreamService>,
     nowMs: number,
   ): FailoverReport[] {
     const traffic = usualTraffic(local);

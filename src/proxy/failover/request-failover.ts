@@ -9,9 +9,9 @@ import type { FailoverQuery, ForeignChoice } from "./service-failover.ts";
 const LOCAL_BUDGET = { attempts: 50, maxMs: 2_000, shareOfTimeout: 0.25 };
 
 /** The failover state of one request to a service that is imported or may fail over. */
-export class RequestFailover implements FailoverQuery {
+export class RequestFailover implements FailoverQuery<UpstreamService> {
   readonly traffic: TrafficKind;
-  readonly targetOf: FailoverQuery["targetOf"];
+  readonly targetOf: FailoverQuery<UpstreamService>["targetOf"];
   readonly unreached: EndpointLoad[] = [];
   readonly draw: number;
   isOverdue = false;
@@ -21,7 +21,11 @@ export class RequestFailover implements FailoverQuery {
   #wasRefused = false;
 
   constructor(
-    { traffic, draw, targetOf }: Pick<FailoverQuery, "traffic" | "draw" | "targetOf">,
+    {
+      traffic,
+      draw,
+      targetOf,
+    }: Pick<FailoverQuery<UpstreamService>, "traffic" | "draw" | "targetOf">,
     nowMs: number,
     deadlineAtMs: number,
   ) {
@@ -58,7 +62,7 @@ export class RequestFailover implements FailoverQuery {
     service: UpstreamService,
     decision: RoutingDecision | undefined,
     nowMs: number,
-  ): ForeignChoice | undefined {
+  ): ForeignChoice<UpstreamService> | undefined {
     const foreign = service.failover?.choose(this, decision, nowMs);
     this.origin = foreign && service;
     return foreign;

@@ -5,9 +5,9 @@ import { failoverSubset } from "../../routing/core/failover-subset.ts";
 import type { LabelSubset } from "../../routing/core/label-subset.ts";
 import type { TrafficKind } from "../../routing/core/port-choice.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
-import type { UpstreamService } from "../upstream/upstream-service.ts";
 
 /** After this many unreachable instances of one target, a request prefers the next target. */
 const ATTEMPTS_PER_TARGET = 3;
@@ -26,13 +26,27 @@ export interface ImportState {
   problem: string;
 }
 
-export interface LinkedTarget {
-  readonly entry: { readonly upstream: UpstreamService; readonly origin: string };
+/** The part of `UpstreamService` that the decision needs. That class owns a `ServiceFailover`, so it is not imported. */
+interface BalancedService {
+  readonly imported: ImportState | undefined;
+  readonly loads: Iterable<EndpointLoad>;
+  readonly candidates: readonly EndpointLoad[];
+  readonly isHolding: boolean;
+  readonly stats: { readonly inFlight: number };
+  allows(endpoint: Endpoint): boolean;
+  choiceOf(subset: LabelSubset | undefined): EndpointBalancer;
+  loadOf(id: string): EndpointLoad | undefined;
+  reviewEjections(nowMs: number): void;
+  skipTrial(load: EndpointLoad, nowMs: number): void;
+}
+
+interface LinkedTarget<Service> {
+  readonly entry: { readonly upstream: Service; readonly origin: string };
   readonly skipsTcp: boolean;
 }
 
 /** The state of one request that decides whether its next attempt leaves the region. */
-export interface FailoverQuery {
+export interface FailoverQuery<Service> {
   readonly traffic: TrafficKind;
   /** The endpoints that the request could not reach. Endpoints that returned an error are not included. */
   readonly unreached: readonly EndpointLoad[];
@@ -41,29 +55,29 @@ export interface FailoverQuery {
   /** A number from 0 to 1. Below `minInstances`, the requests with the lowest numbers fail over. */
   readonly draw: number;
   /** @returns `undefined` if the endpoint lacks the request's port */
-  targetOf(service: UpstreamService, load: EndpointLoad): AttemptTarget | undefined;
+  targetOf(service: Service, load: EndpointLoad): AttemptTarget | undefined;
 }
 
 /** The instances of another region that receive an attempt. */
-export interface ForeignChoice {
-  readonly service: UpstreamService;
+export interface ForeignChoice<Service> {
+  readonly service: Service;
   readonly subset: LabelSubset | undefined;
 }
 
 /** Decides which requests for a local service go to another region. Every protocol uses this decision. */
-export class ServiceFailover {
+export class ServiceFailover<Service extends BalancedService> {
   /** In order of preference. */
-  targets: readonly LinkedTarget[] = [];
+  targets: readonly LinkedTarget<Service>[] = [];
   minInstances = 1;
   /** The time until which requests wait for the first update of a new target; `undefined` afterwards. */
   awaitedUntilMs: number | undefined;
   /** The targets that have received requests since the last failback. */
-  readonly used = new Set<UpstreamService>();
-  readonly #local: UpstreamService;
+  readonly used = new Set<Service>();
+  readonly #local: Service;
   #reviewed: readonly EndpointLoad[] | undefined;
   #counted = { candidates: [] as readonly EndpointLoad[], count: 0 };
 
-  constructor(local: UpstreamService) {
+  constructor(local: Service) {
     this.#local = local;
   }
 
@@ -95,12 +109,12 @@ export class ServiceFailover {
   }
 
   /** Returns the targets that this agent may call, whatever the state of their instances. */
-  allowed(traffic: TrafficKind): UpstreamService[] {
+  allowed(traffic: TrafficKind): Service[] {
     return this.#allowed(traffic).map(({ entry }) => entry.upstream);
   }
 
   /** Returns the preferred target that has a usable instance. */
-  firstUsable(traffic: TrafficKind, subset?: LabelSubset): UpstreamService | undefined {
+  firstUsable(traffic: TrafficKind, subset?: LabelSubset): Service | undefined {
     return this.allowed(traffic).find(
       (one) => one.imported?.problem === "" && one.choiceOf(subset).canServe([]),
     );
@@ -108,10 +122,10 @@ export class ServiceFailover {
 
   /** @returns `undefined` if the attempt stays in the local region */
   choose(
-    query: FailoverQuery,
+    query: FailoverQuery<Service>,
     decision: RoutingDecision | undefined,
     nowMs: number,
-  ): ForeignChoice | undefined {
+  ): ForeignChoice<Service> | undefined {
     this.#local.reviewEjections(nowMs);
     const local = this.#local.choiceOf(decision?.backend.subset);
     if (!local.canServe(query.unreached) && this.#reviewed !== this.#local.candidates)
@@ -148,11 +162,11 @@ export class ServiceFailover {
 
   /** Without a usable instance anywhere, prefers reachable instances, and then the local region. */
   #lastResort(
-    targets: readonly LinkedTarget[],
+    targets: readonly LinkedTarget<Service>[],
     subset: LabelSubset | undefined,
-    query: FailoverQuery,
+    query: FailoverQuery<Service>,
     local: EndpointBalancer,
-  ): LinkedTarget | undefined {
+  ): LinkedTarget<Service> | undefined {
     const untried = local.candidates.filter((load) => !query.unreached.includes(load));
     if (untried.some((load) => !load.isUnreachable)) return undefined;
     const hasLocalChance = untried.length > 0 || this.#local.isHolding;
@@ -169,7 +183,7 @@ export class ServiceFailover {
     });
   }
 
-  #allowed(traffic: TrafficKind): LinkedTarget[] {
+  #allowed(traffic: TrafficKind): LinkedTarget<Service>[] {
     return this.targets.filter(
       ({ entry, skipsTcp }) =>
         entry.upstream.imported?.isAllowed === true && !(skipsTcp && traffic === "tcp"),
@@ -177,11 +191,11 @@ export class ServiceFailover {
   }
 }
 
-function usableTarget(
-  targets: readonly LinkedTarget[],
+function usableTarget<Service extends BalancedService>(
+  targets: readonly LinkedTarget<Service>[],
   subset: LabelSubset | undefined,
-  query: FailoverQuery,
-): LinkedTarget | undefined {
+  query: FailoverQuery<Service>,
+): LinkedTarget<Service> | undefined {
   const usable = targets.filter((target) => {
     const { upstream } = target.entry;
     if (upstream.imported?.problem !== "") return false;
@@ -190,14 +204,17 @@ function usableTarget(
   return usable.find((target) => failuresAt(target, query) < ATTEMPTS_PER_TARGET) ?? usable[0];
 }
 
-function failuresAt({ entry }: LinkedTarget, { unreached }: FailoverQuery): number {
+function failuresAt<Service extends BalancedService>(
+  { entry }: LinkedTarget<Service>,
+  { unreached }: FailoverQuery<Service>,
+): number {
   return unreached.filter((load) => entry.upstream.loadOf(load.endpoint.id) === load).length;
 }
 
-function fits(
-  { entry, skipsTcp }: LinkedTarget,
+function fits<Service extends BalancedService>(
+  { entry, skipsTcp }: LinkedTarget<Service>,
   load: EndpointLoad,
-  query: FailoverQuery,
+  query: FailoverQuery<Service>,
 ): boolean {
   const tls = query.targetOf(entry.upstream, load)?.tls;
   return tls?.kind === "mesh" && !(skipsTcp && tls.isTcp) && !query.unreached.includes(load);

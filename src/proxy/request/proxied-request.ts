@@ -435,7 +435,7 @@ export class ProxiedRequest implements AttemptListener {
   }
 
   /** @returns the instances of another region that receive the attempt, or `undefined` to stay local */
-  #failOver(service: UpstreamService, nowMs: number): ForeignChoice | undefined {
+  #failOver(service: UpstreamService, nowMs: number): ForeignChoice<UpstreamService> | undefined {
     if (this.#isPinned) return undefined;
     const { sessions, keys, random } = this.#context;
     const exchange = this.#exchange;
@@ -480,7 +480,7 @@ export class ProxiedRequest implements AttemptListener {
   #sendTo(
     service: UpstreamService,
     nowMs: number,
-    among: Pick<ForeignChoice, "subset"> | undefined,
+    among: Pick<ForeignChoice<UpstreamService>, "subset"> | undefined,
   ): void {
     const decision = this.#routing?.decision;
     this.#choice = among && service.choiceOf(among.subset);

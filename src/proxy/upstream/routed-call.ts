@@ -28,7 +28,7 @@ export interface RoutedCallContext {
 
 export class RoutedCall implements CallRoute {
   /** Set while the call goes to another region. */
-  foreign: ForeignChoice | undefined;
+  foreign: ForeignChoice<UpstreamService> | undefined;
   readonly #decide: () => RequestRouting<InProcessRequest>;
   #isUndecided: boolean;
   #routing: RequestRouting<InProcessRequest>;

@@ -58,7 +58,7 @@ export class UpstreamService {
   /** Returns the usable endpoints of the service to which a Route would send the latest failed request instead. */
   fallback: (() => readonly EndpointLoad[]) | undefined;
   /** Set if the service's requests may go to other regions. */
-  failover: ServiceFailover | undefined;
+  failover: ServiceFailover<UpstreamService> | undefined;
   /** Whether the program has picked an endpoint in order to connect to it directly. Such requests cannot fail over. */
   hasDirectPicks = false;
   /** Set if the service belongs to another region. */
