@@ -21,6 +21,10 @@
 #   docker compose --profile secure up --build --wait secure-web
 #   curl -H 'Host: echo.weir' http://127.0.0.1:15201/       the response shows x-weir-caller
 #   docker compose exec secure-1 weir ca status             secure-1 also holds the operator's identity
+#
+# The profile `regions` has two secured clusters, us and eu, for you to connect (docs/tasks/regions.md):
+#
+#   docker compose --profile regions up --build --wait eu-web
 x-hardened: &hardened
   read_only: true
   cap_drop: [ALL]
@@ -126,6 +130,20 @@ x-secure-echo: &secure-echo
   # The agent also waits up to 45 s for its command to stop.
   stop_grace_period: 90s
   environment: { ECHO_HOST: 127.0.0.1 }
+
+# A cluster of one replica, which needs no NATS.
+x-region-server: &region-server
+  <<: *weir
+  profiles: [regions]
+  entrypoint: ["sh", "-ec", 'cd /var/lib/weir; test -e authority || weir init --state-dir . --identity operator; exec weir "$$0" "$$@"']
+  environment: { WEIR_LISTEN: "0.0.0.0:7400", WEIR_ADMIN: "0.0.0.0:7401", WEIR_IDENTITY: /var/lib/weir/operator }
+
+x-region-tokens: &region-tokens
+  <<: *weir
+  profiles: [regions]
+  restart: "no"
+  entrypoint: ["sh", "/srv/region-tokens.sh", echo, web]
+  healthcheck: { disable: true }
 
 services:
   nats-1: { <<: *nats, hostname: nats-1, command: ["--name", "nats-1"], volumes: ["nats-1:/data"] }
@@ -245,6 +263,53 @@ services:
       secure-echo-1: { condition: service_healthy }
       secure-echo-2: { condition: service_healthy }
 
+  us:
+    <<: *region-server
+    hostname: us
+    command: [server, --advertise, "us:7400"]
+    volumes: ["us:/var/lib/weir"]
+  us-tokens:
+    <<: *region-tokens
+    environment: { WEIR_SERVER: "us:7400", WEIR_IDENTITY: /replica/operator }
+    volumes: ["us-tokens:/var/lib/weir", "us:/replica", "./packaging/compose:/srv:ro"]
+    depends_on:
+      us: { condition: service_healthy }
+  us-echo:
+    <<: *secure-echo
+    profiles: [regions]
+    hostname: us-echo
+    volumes: ["us-echo:/var/lib/weir", "us-tokens:/tokens:ro", "./packaging/compose:/srv:ro"]
+    depends_on:
+      us-tokens: { condition: service_completed_successfully }
+  eu:
+    <<: *region-server
+    hostname: eu
+    command: [server, --advertise, "eu:7400"]
+    volumes: ["eu:/var/lib/weir"]
+  eu-tokens:
+    <<: *region-tokens
+    environment: { WEIR_SERVER: "eu:7400", WEIR_IDENTITY: /replica/operator }
+    volumes: ["eu-tokens:/var/lib/weir", "eu:/replica", "./packaging/compose:/srv:ro"]
+    depends_on:
+      eu: { condition: service_healthy }
+  eu-echo:
+    <<: *secure-echo
+    profiles: [regions]
+    hostname: eu-echo
+    volumes: ["eu-echo:/var/lib/weir", "eu-tokens:/tokens:ro", "./packaging/compose:/srv:ro"]
+    depends_on:
+      eu-tokens: { condition: service_completed_successfully }
+  eu-web:
+    <<: *secure-member
+    profiles: [regions]
+    hostname: eu-web
+    command: [web, agent, --listen, "0.0.0.0:15001", --insecure]
+    volumes: ["eu-web:/var/lib/weir", "eu-tokens:/tokens:ro"]
+    ports: ["127.0.0.1:${WEIR_PROXY_PORT_4-15301}:15001"]
+    depends_on:
+      us-echo: { condition: service_healthy }
+      eu-echo: { condition: service_healthy }
+
 volumes:
   nats-1:
   nats-2:
@@ -261,3 +326,10 @@ volumes:
   secure-echo-1:
   secure-echo-2:
   secure-web:
+  us:
+  us-tokens:
+  us-echo:
+  eu:
+  eu-tokens:
+  eu-echo:
+  eu-web:

@@ -1,4 +1,5 @@
 import type { AgentView } from "../discovery/watch/agent-views.ts";
+import type { ListImportsResponse, ListRegionsResponse } from "../gen/weir/v1/region.ts";
 import type { RolloutStatus } from "../gen/weir/v1/route.ts";
 import type { ClusterMember } from "../replication/cluster-status.ts";
 import type { LimitsSpec } from "../routing/core/limits/limit-spec.ts";
@@ -36,6 +37,8 @@ export interface AdminPages {
     /** The problems that have not lasted long enough to fire their alarm. */
     readonly pending: readonly ProblemRow[];
   };
+  readonly regions: ListRegionsResponse;
+  readonly "imports?": ListImportsResponse;
   readonly findings: readonly Finding[];
   /** The names under which the gateways appear as callers in `traffic`. */
   readonly gateways: { readonly gateways: readonly string[] };
@@ -121,6 +124,8 @@ export interface ServiceRow
     Readonly<Record<EndpointState, number>> {
   readonly namespace: string;
   readonly name: string;
+  /** The exporting region, if the service is an import. */
+  readonly region?: string;
   readonly instances: number;
   /** The balancing policy that the service's instances request, or `""`. */
   readonly balancing: string;

@@ -42,7 +42,7 @@ const IS_REPEATABLE: {
     listPolicyRevisions: true,
     rollbackPolicy: false,
   },
-  regions: { inviteRegion: true, joinRegion: true },
+  regions: { inviteRegion: true, joinRegion: true, listImports: true, listRegions: true },
   registry: {
     deregister: false,
     drain: true,

@@ -8,6 +8,7 @@ import { IDENTITY_RULES } from "./identity-rules.ts";
 import { NATS_RULES } from "./nats-rules.ts";
 import { OWN_NATS_RULES, withOwnNatsAdvice } from "./own-nats-rules.ts";
 import { POLICY_STORE_RULES } from "./policy-store-rules.ts";
+import { REGION_RULES } from "./region-rules.ts";
 import { REGISTRY_RULES } from "./registry-rules.ts";
 import { ROLLOUT_RULES } from "./rollout-rules.ts";
 import { type DiagnosisRule, toSentence } from "./rule.ts";
@@ -30,6 +31,7 @@ const OF_SHARED_FACTS: readonly DiagnosisRule[] = [
   ...ACCESS_RULES,
   ...TCP_RULES,
   ...STATUS_RULES,
+  ...REGION_RULES,
   ...DOCKER_RULES,
   ...FLEET_RULES,
   ...XDS_RULES,

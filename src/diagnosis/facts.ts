@@ -6,6 +6,7 @@ import type {
   ServerStatusResponse,
   ServiceSummary,
 } from "../api/control-plane-api.ts";
+import type { RegionView } from "../gen/weir/v1/region.ts";
 import type { ClusterSummary } from "../replication/cluster-status.ts";
 import type { CertificateState } from "../shared/core/gateway-report.ts";
 import type { ReportedStatus } from "../shared/core/status-report.ts";
@@ -34,6 +35,7 @@ export interface MeshFacts {
   readonly callers: readonly ServiceCallers[] | undefined;
   /** The problems that agents report; `undefined` if the server is too old to collect them. */
   readonly reported?: ReportedStatus | undefined;
+  readonly regions?: readonly RegionView[] | undefined;
   /** Replicas that use a copy of another replica's key; `undefined` without a CA. */
   readonly clonedReplicaIds?: readonly string[] | undefined;
   readonly sharedHolders?: readonly string[] | undefined;

@@ -60,7 +60,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     id: "service-without-endpoints",
     severity: "error",
     title: "A service has no usable instance",
-    why: "Every request to the service fails immediately with 503.",
+    why: "Every request to the service fails immediately with 503, unless it can fail over to another region.",
     alarm: { forMs: 30_000, isPaused: ({ server }) => server?.isSettled === false },
     find: perServiceCheck((service, facts) => {
       if (!isDown(service)) return [];
@@ -96,7 +96,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     id: "service-empty",
     severity: "warning",
     title: "A service has no instances left",
-    why: "Requests to the service fail with 503. The service stays listed for a while in case an instance returns.",
+    why: "Requests to the service fail with 503, unless they can fail over to another region. The service stays listed for a while in case an instance returns.",
     find: perServiceCheck((service, facts) =>
       when(service.instanceCount === 0, () => ({
         what: "All instances of the service have deregistered or expired.",

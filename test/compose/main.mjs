@@ -3,7 +3,7 @@
  * from outside: requests through both agents to all services, privileges of the processes, drains at every
  * replica, policies, every kind of fault under load, and a clean end. Uses the running engine, Docker or Podman,
  * also on another machine. `--keep` leaves the containers running; `--json` ends with one line of figures;
- * `--only drains,policies,faults,secure` runs only those parts.
+ * `--only drains,policies,faults,secure,regions` runs only those parts.
  */
 import { availableParallelism } from "node:os";
 import { testFaultRecovery, testPolicyChanges, waitForConvergence } from "./faults.mjs";
@@ -148,6 +148,25 @@ async function secureProfile(project) {
   await callerIsNamed("after a new root, a killed replica and a restart");
 }
 
+/** Follows the first section of docs/tasks/regions.md. */
+async function regionsProfile(project) {
+  await project.up("eu-web");
+  const shared = ["--export", "echo", "--failover", "echo"];
+  const token = (await project.weir("us", ["region", "invite", "eu", ...shared])).trim();
+  await project.weir("eu", ["region", "join", "us", token, ...shared]);
+  for (const service of ["echo", "echo--us"])
+    await project.weir("eu", ["endpoints", service, "--wait", "1"]);
+  const answers = async (copy, when) => {
+    const { status, body } = await project.request("eu-web", "echo");
+    report(body.includes(`"copy":"${copy}"`), `regions: ${copy} answers ${when}`, status);
+  };
+  await answers("eu-echo", "at first");
+  await project.kill("eu-echo");
+  await answers("us-echo", "after eu-echo was killed");
+  const [{ state }] = JSON.parse(await project.weir("eu", ["regions", "--json"])).regions;
+  report(state === "connected", "regions: us is connected", state);
+}
+
 async function main() {
   const project = new ComposeProject(composeEngine());
   process.stdout.write(`${project.engineName}; building the images and starting them\n`);
@@ -166,6 +185,7 @@ async function main() {
     await checkFindsNothing(project);
     await programsEndCleanly(project);
     if (isWanted("secure")) await secureProfile(project);
+    if (isWanted("regions")) await regionsProfile(project);
   } catch (error) {
     report(false, "the test ran to its end", error.message);
   }

@@ -13,6 +13,8 @@ import {
 /** Includes the time to pull four images and install packages. */
 const UP_TIMEOUT_S = 300;
 
+const PROFILES = ["--profile", "secure", "--profile", "regions"];
+
 export const COMPOSE_SERVICES = ["hello", "files", "echo"];
 export const REPLICA_CONTAINERS = ["server-1", "server-2", "server-3"];
 export const AGENT_CONTAINERS = ["agent-1", "agent-2"];
@@ -58,7 +60,7 @@ export class ComposeProject {
     // Empty values let the engine choose free ports.
     ...Object.fromEntries(
       ["WEIR_API_PORT", "WEIR_SERVER_ADMIN_PORT", "WEIR_PROXY_PORT", "WEIR_AGENT_ADMIN_PORT"]
-        .flatMap((name) => [name, `${name}_2`, `${name}_3`])
+        .flatMap((name) => [name, `${name}_2`, `${name}_3`, `${name}_4`])
         .map((name) => [name, ""]),
     ),
   };
@@ -74,20 +76,16 @@ export class ComposeProject {
   /** @param services the services to start, with their dependencies. Default: all services without a profile. */
   up(...services) {
     const wait = ["--wait", "--wait-timeout", String(UP_TIMEOUT_S)];
-    const profile = services.length === 0 ? [] : ["--profile", "secure"];
+    const profile = services.length === 0 ? [] : PROFILES;
     return this.compose(...profile, "up", "--build", ...wait, ...services);
   }
 
   down() {
-    return this.compose("--profile", "secure", "down", "--volumes", "--timeout", "10").catch(
-      () => undefined,
-    );
+    return this.compose(...PROFILES, "down", "--volumes", "--timeout", "10").catch(() => undefined);
   }
 
   lastLogs() {
-    return this.compose("--profile", "secure", "logs", "--no-color", "--tail", "15").catch(
-      () => "",
-    );
+    return this.compose(...PROFILES, "logs", "--no-color", "--tail", "15").catch(() => "");
   }
 
   /** @returns standard output. @throws Error with both streams when it fails. */

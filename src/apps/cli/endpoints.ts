@@ -21,6 +21,7 @@ import type { CliContext } from "./context.ts";
 import { collectPair, formatPairs } from "./filters.ts";
 import { printJson } from "./output.ts";
 import { fetchOperatorPolicies } from "./policy/operator-policies.ts";
+import { showImport } from "./regions/imports.ts";
 import { type Column, formatTable } from "./table.ts";
 import { waitForHealthyInstances } from "./when-healthy.ts";
 
@@ -59,52 +60,61 @@ export function defineEndpoints(command: Command, context: CliContext): void {
     )
     .action(async (text: string, options: EndpointsOptions) => {
       const { namespace, service } = parseServiceArgument(context, options, text);
-      const label = options.label ?? NO_METADATA;
-      const { list, decided, reported } = await withApi(context, options, async (api) => {
-        const fetchReported = () =>
-          unlessUnimplemented(api.status.getReportedStatus({ namespace, service }));
-        const list = await waitForHealthyInstances(context.clock, options.wait ?? 0, async () => {
-          const request = { namespace, service, metadata: label };
-          return (await api.registry.listInstances(request)).instances;
-        }).catch(async (error: unknown) => {
-          if (
-            error instanceof MeshError &&
-            error.code === "SERVICE_NOT_FOUND" &&
-            options.output !== "json"
-          )
-            sayProblems(context, [], await fetchReported());
-          throw error;
-        });
-        return {
-          list,
-          decided: await fetchOperatorPolicies(api, namespace),
-          reported: await fetchReported(),
-        };
-      });
-      const operatorPolicy = decided.of({ namespace, service }) ?? null;
-      if (options.output === "json") {
-        const endpoints = list.map((listing) => asJson(listing, reported));
-        const closedPorts = reported?.closedPorts ?? [];
-        printJson(context, {
-          namespace,
-          service,
-          operatorPolicy,
-          endpoints,
-          ...(closedPorts.length > 0 && { closedPorts }),
-        });
-        return;
-      }
-      if (list.length > 0) {
-        context.terminal.out(formatTable(COLUMNS, list, context.terminal.hasColours));
-        if (operatorPolicy !== null) {
-          context.terminal.say(`balanced by ${operatorPolicy}, as set by an operator`);
-        }
-      } else {
-        const which = label.size > 0 ? ` with ${formatPairs(label)}` : "";
-        context.terminal.say(`${namespace}/${service} has no instances${which}`);
-      }
-      sayProblems(context, list, reported);
+      if (!(await showImport(context, options, { namespace, service })))
+        await showLocal(context, options, { namespace, service });
     });
+}
+
+async function showLocal(
+  context: CliContext,
+  options: EndpointsOptions,
+  { namespace, service }: { readonly namespace: string; readonly service: string },
+): Promise<void> {
+  const label = options.label ?? NO_METADATA;
+  const { list, decided, reported } = await withApi(context, options, async (api) => {
+    const fetchReported = () =>
+      unlessUnimplemented(api.status.getReportedStatus({ namespace, service }));
+    const list = await waitForHealthyInstances(context.clock, options.wait ?? 0, async () => {
+      const request = { namespace, service, metadata: label };
+      return (await api.registry.listInstances(request)).instances;
+    }).catch(async (error: unknown) => {
+      if (
+        error instanceof MeshError &&
+        error.code === "SERVICE_NOT_FOUND" &&
+        options.output !== "json"
+      )
+        sayProblems(context, [], await fetchReported());
+      throw error;
+    });
+    return {
+      list,
+      decided: await fetchOperatorPolicies(api, namespace),
+      reported: await fetchReported(),
+    };
+  });
+  const operatorPolicy = decided.of({ namespace, service }) ?? null;
+  if (options.output === "json") {
+    const endpoints = list.map((listing) => asJson(listing, reported));
+    const closedPorts = reported?.closedPorts ?? [];
+    printJson(context, {
+      namespace,
+      service,
+      operatorPolicy,
+      endpoints,
+      ...(closedPorts.length > 0 && { closedPorts }),
+    });
+    return;
+  }
+  if (list.length > 0) {
+    context.terminal.out(formatTable(COLUMNS, list, context.terminal.hasColours));
+    if (operatorPolicy !== null) {
+      context.terminal.say(`balanced by ${operatorPolicy}, as set by an operator`);
+    }
+  } else {
+    const which = label.size > 0 ? ` with ${formatPairs(label)}` : "";
+    context.terminal.say(`${namespace}/${service} has no instances${which}`);
+  }
+  sayProblems(context, list, reported);
 }
 
 /** Prints the problems that agents report about the listed instances and about calls to the service. */

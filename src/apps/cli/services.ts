@@ -4,9 +4,15 @@ import { addClientOptions, type ConnectionOptions, namespaceOf, withApi } from "
 import type { CliContext } from "./context.ts";
 import { NO_SERVICES, printJson } from "./output.ts";
 import { fetchOperatorPolicies } from "./policy/operator-policies.ts";
+import { fetchImports, importNote } from "./regions/imports.ts";
 import { type Column, formatTable } from "./table.ts";
 
-type Row = ServiceSummary & { readonly operatorPolicy: string | null };
+type Row = Omit<ServiceSummary, "protocol"> & {
+  readonly protocol: string;
+  readonly operatorPolicy: string | null;
+  readonly region?: string;
+  readonly current?: boolean;
+};
 
 const COLUMNS: readonly Column<Row>[] = [
   { title: "NAMESPACE", text: ({ namespace }) => namespace },
@@ -27,8 +33,10 @@ const COLUMNS: readonly Column<Row>[] = [
   },
   {
     title: "NOTE",
-    text: ({ hasConflictingDefaults }) =>
-      hasConflictingDefaults ? "instances disagree about protocol or policy" : "",
+    text: ({ hasConflictingDefaults, region, current = false }) => {
+      if (region !== undefined) return importNote({ region, current });
+      return hasConflictingDefaults ? "instances disagree about protocol or policy" : "";
+    },
   },
 ];
 
@@ -48,7 +56,10 @@ export function defineServices(command: Command, context: CliContext): void {
 async function ask(api: ControlPlaneApi, namespace: string): Promise<Row[]> {
   const { services } = await api.registry.listServices({ namespace });
   const decided = await fetchOperatorPolicies(api, namespace);
-  return services.map((service) => ({
+  const imports = (await fetchImports(api, { namespace, service: "" })).map(
+    ({ instances: _, ...one }) => ({ ...one, portProtocols: [], hasConflictingDefaults: false }),
+  );
+  return [...services, ...imports].map((service) => ({
     ...service,
     protocol: service.portProtocols?.[0] ?? service.protocol,
     operatorPolicy: decided.of({ ...service, service: service.name }) ?? null,

@@ -305,6 +305,12 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly CliCommand[]>> = {
       load: async () => (await import("./members.ts")).defineMembers,
     },
     {
+      name: "regions",
+      findsServer: true,
+      description: "list the other regions with their state and any active failover",
+      load: async () => (await import("./regions/regions.ts")).defineRegions,
+    },
+    {
       name: "region",
       description: "connect this cluster to another cluster, for shared services and failover",
       load: async () => (await import("./regions/region.ts")).defineRegion,

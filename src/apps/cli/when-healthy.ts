@@ -1,4 +1,3 @@
-import type { InstanceListing } from "../../api/control-plane-api.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { isTransient } from "../../shared/core/transient-error.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
@@ -14,11 +13,13 @@ const POLL_INTERVAL_MS = 250;
  * @param wanted number of healthy instances; 0 polls once
  * @throws MeshError TIMEOUT with the healthy count and advice
  */
-export async function waitForHealthyInstances(
+export async function waitForHealthyInstances<
+  Listed extends { readonly state: string; readonly isUnannounced?: boolean | undefined },
+>(
   clock: Clock,
   wanted: number,
-  poll: () => Promise<readonly InstanceListing[]>,
-): Promise<readonly InstanceListing[]> {
+  poll: () => Promise<readonly Listed[]>,
+): Promise<readonly Listed[]> {
   if (wanted === 0) return poll();
   const endAtMs = clock.nowMs() + WAIT_MS;
   for (;;) {

@@ -45,7 +45,7 @@ export function App() {
 
 function Page({ tokenGiven }: { tokenGiven: (token: string) => void }) {
   const address = useAddress();
-  const traffic = usePolled("traffic", STATS_MS);
+  const traffic = usePolled("traffic", STATS_MS, "imports");
   const status = usePolled("status", STATUS_MS).answer;
   const [view = "services"] = address.path;
   const report = usePolled("alarms", STATUS_MS).answer;

@@ -27,6 +27,7 @@ import { ConnectionsTable, RateCell } from "./connections-table.ts";
 import { InstancesTable, type OpenDialog } from "./instances-table.ts";
 import { OperationsTable } from "./operations-table.ts";
 import { NumericCell, StatusIcon, Table } from "./parts.ts";
+import { ImportedInstances } from "./regions-view.ts";
 import { ReportedProblems } from "./reported-problems.ts";
 import { RoutesSection } from "./routes-view.ts";
 import { RulesSection } from "./rules-view.ts";
@@ -54,7 +55,7 @@ type ServiceViewProps = ServiceName & Omit<KnownServiceProps, "service">;
 export function ServiceView({ namespace, name, ...props }: ServiceViewProps) {
   const service = props.services.find((one) => one.namespace === namespace && one.name === name);
   if (service === undefined) return h(UnknownService, { namespace, name });
-  return h(KnownService, { service, ...props });
+  return h(service.region === undefined ? KnownService : ImportedService, { service, ...props });
 }
 
 interface KnownServiceProps {
@@ -71,24 +72,8 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
   const instances = usePolled("instances?", REFRESH_MS, query);
   const reported = usePolled("reported?", REFRESH_MS, query).answer;
   const [change, setChange] = useState<OperatorChange | undefined>(undefined);
-  const trouble = summarizeProblems(service);
   return [
-    h("div", { class: "bar" }, [
-      h("h1", {}, [
-        h("a", { class: "parent", href: viewHref(["services"]) }, "Services"),
-        h("span", { class: "parent", "aria-hidden": "true" }, " / "),
-        namespace !== "default" && h("span", { class: "namespace" }, `${namespace}/`),
-        name,
-      ]),
-      trouble.text !== "" && h("p", { class: "trouble" }, [h(StatusIcon, trouble), trouble.text]),
-      h("a", { href: viewHref(["services", namespace, name, "requests"]) }, "Live requests"),
-      h(Periods, { service, period }),
-    ]),
-    h(
-      "p",
-      { class: "summary classes" },
-      formatStatusClasses(service).map((text) => h("span", {}, text)),
-    ),
+    h(Heading, { service, period }),
     reported && h(ReportedProblems, { problems: callerProblems(reported) }),
     h(ConnectionsTable, { endpoints: traffic.answer?.endpoints ?? [] }),
     h(Charts, { traffic: traffic.answer, period }),
@@ -119,6 +104,57 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
       h(BalancingSection, { service, query, ask: setChange }),
     ]),
     change && h(ChangeDialog, { change, server, close: () => setChange(undefined) }),
+  ];
+}
+
+function ImportedService({ service, period }: KnownServiceProps) {
+  const query = new URLSearchParams({
+    namespace: service.namespace,
+    service: service.name,
+  }).toString();
+  const traffic = usePolled("traffic?", REFRESH_MS, query).answer;
+  const endpoints = traffic?.endpoints ?? [];
+  return [
+    h(Heading, { service, period }),
+    h(ConnectionsTable, { endpoints }),
+    h(Charts, { traffic, period }),
+    h(OperationsTable, { operations: traffic?.operations ?? [] }),
+    h("section", {}, [
+      h("h2", {}, formatCount(service.instances, "instance")),
+      h(ImportedInstances, { query, endpoints }),
+    ]),
+    h(
+      "div",
+      { class: "columns" },
+      h(Neighbours, {
+        title: "Called by",
+        none: "No calls in the last minute.",
+        calls: callersOf(service),
+      }),
+    ),
+  ];
+}
+
+function Heading({ service, period }: Pick<KnownServiceProps, "service" | "period">) {
+  const { namespace, name } = service;
+  const trouble = summarizeProblems(service);
+  return [
+    h("div", { class: "bar" }, [
+      h("h1", {}, [
+        h("a", { class: "parent", href: viewHref(["services"]) }, "Services"),
+        h("span", { class: "parent", "aria-hidden": "true" }, " / "),
+        namespace !== "default" && h("span", { class: "namespace" }, `${namespace}/`),
+        name,
+      ]),
+      trouble.text !== "" && h("p", { class: "trouble" }, [h(StatusIcon, trouble), trouble.text]),
+      h("a", { href: viewHref(["services", namespace, name, "requests"]) }, "Live requests"),
+      h(Periods, { service, period }),
+    ]),
+    h(
+      "p",
+      { class: "summary classes" },
+      formatStatusClasses(service).map((text) => h("span", {}, text)),
+    ),
   ];
 }
 

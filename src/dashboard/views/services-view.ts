@@ -14,6 +14,7 @@ import { type ProblemSummary, sortByProblems } from "../model/trouble.ts";
 import { usePolled } from "../polled.ts";
 import { RateCell } from "./connections-table.ts";
 import { NumericCell, replaceViewAddress, SearchField, StatusIcon } from "./parts.ts";
+import { RegionsSection } from "./regions-view.ts";
 import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 import { SparkLine } from "./spark-line.ts";
 
@@ -35,7 +36,7 @@ const COLUMNS: readonly SortableColumn<ReturnType<typeof sortByProblems>[number]
 type ServicesViewProps = { services: readonly ServiceOverview[]; search: string };
 
 export function ServicesView({ services, search }: ServicesViewProps) {
-  const trends = usePolled("trends", TRENDS_MS).answer;
+  const trends = usePolled("trends", TRENDS_MS, "imports").answer;
   const all = useMemo(() => sortByProblems(services), [services]);
   const shown = all.filter(({ service }) =>
     serviceKey(service).includes(search.trim().toLowerCase()),
@@ -69,6 +70,7 @@ export function ServicesView({ services, search }: ServicesViewProps) {
             minutes: trends?.[serviceKey(service)],
           }),
       }),
+    h(RegionsSection, {}),
   ];
 }
 

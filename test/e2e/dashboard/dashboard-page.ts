@@ -37,7 +37,8 @@ export class DashboardPageDriver {
       if (message.type() === "error") this.errors.push(`console: ${message.text()}`);
     });
     page.on("response", (response) => {
-      if (new URL(response.url()).pathname !== "/traffic" || response.url().includes("?")) return;
+      if (new URL(response.url()).pathname !== "/traffic" || response.url().includes("service="))
+        return;
       void response.json().then(
         (traffic: Traffic) => {
           this.#traffic = traffic;

@@ -82,6 +82,7 @@ function clientOf(path: string): { readonly client: Client; readonly method: str
     "resource",
     "backup",
     "gateway",
+    "region",
     "route",
     "tap",
     "weight",

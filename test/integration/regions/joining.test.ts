@@ -105,7 +105,7 @@ test("a revocation reaches the members of a region that cannot store it", async 
   expect(eu.operator.trust().regions).toMatchObject([{ revoked }]);
 });
 
-test("trust catches up through five rotations on both sides of a partition", async () => {
+test("trust catches up through five rotations on both sides of a partition [full]", async () => {
   const [us, eu] = await startPair();
   await joinRegions(us, eu);
   const rotateFiveTimes = async (region: TestRegion) => {
@@ -122,7 +122,7 @@ test("trust catches up through five rotations on both sides of a partition", asy
   await waitUntil(async () => expect(await eu.trusted()).toMatchObject([{ roots: usRoots }]));
 });
 
-test("a compromised root ends the trust until a new invitation", async () => {
+test("a compromised root ends the trust until a new invitation [full]", async () => {
   const [us, eu] = await startPair();
   await joinRegions(us, eu);
   await rotate(eu, "compromised");
@@ -142,7 +142,7 @@ test("a compromised root ends the trust until a new invitation", async () => {
   expect(await us.trusted()).toMatchObject([{ roots: member.trust().roots }]);
 });
 
-test("a failed join names its fix and stores nothing; regions can rejoin and be replaced", async () => {
+test("a failed join names its fix and stores nothing; regions can rejoin and be replaced [full]", async () => {
   const [[us, eu], other] = await Promise.all([startPair(), startRegion("eu")]);
   const expiring = await us.invite("late", {}, 1);
   const expiresAtMs = Date.now() + 1_000;
@@ -181,7 +181,7 @@ test("a failed join names its fix and stores nothing; regions can rejoin and be 
   }
 });
 
-test("a lost response or a failed write leaves no region half joined", async () => {
+test("a lost response or a failed write leaves no region half joined [full]", async () => {
   const [us, eu] = await startPair();
   onTestFinished(() => void vi.restoreAllMocks());
   const token = await us.invite("eu");

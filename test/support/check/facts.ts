@@ -41,6 +41,7 @@ export function healthyFacts(): CheckFacts {
       isWeir: true,
     },
     agents: [anAgent()],
+    regions: [],
     reported: {
       instances: [],
       closedPorts: [],

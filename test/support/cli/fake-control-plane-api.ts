@@ -51,7 +51,11 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
       unknownNames: [],
     }),
   };
-  readonly regions = {} as ControlPlaneApi["regions"];
+  readonly regions: ControlPlaneApi["regions"] = {
+    ...({} as ControlPlaneApi["regions"]),
+    listRegions: async () => ({ regions: [] }),
+    listImports: async () => ({ imports: [] }),
+  };
   readonly backups = {} as ControlPlaneApi["backups"];
   readonly gateways = {} as ControlPlaneApi["gateways"];
   readonly registrations: Registration[] = [];

@@ -90,6 +90,7 @@ export async function gatherCheckFacts(
     alarms: plane.alarms,
     callers: plane.callers,
     reported: plane.reported,
+    regions: plane.regions,
     clonedReplicaIds: plane.clonedReplicaIds,
     sharedHolders: plane.sharedHolders,
     agent,
@@ -109,6 +110,7 @@ interface PlaneFacts
     | "alarms"
     | "callers"
     | "reported"
+    | "regions"
     | "clonedReplicaIds"
     | "sharedHolders"
   > {
@@ -141,6 +143,7 @@ async function gatherControlPlane(context: Context, question: CheckScope): Promi
     facts.reported = await unlessUnimplemented(
       api.status.getReportedStatus({ namespace: question.namespace, service: "" }),
     );
+    facts.regions = await gatherRegions(api, question.namespace);
     if (question.target.usesTls) Object.assign(facts, await gatherClones(api));
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
@@ -149,6 +152,26 @@ async function gatherControlPlane(context: Context, question: CheckScope): Promi
     api?.close();
   }
   return facts;
+}
+
+/** @param namespace keep only this namespace's services; `""` keeps all */
+async function gatherRegions(
+  api: ControlPlaneApi,
+  namespace: string,
+): Promise<CheckFacts["regions"]> {
+  const listing = await unlessUnimplemented(api.regions.listRegions({})).catch((error: unknown) => {
+    // Other rules report why the replica lacks its resources.
+    if (error instanceof MeshError && error.code === "NOT_SYNCED") return undefined;
+    throw error;
+  });
+  const isAsked = ({ service }: { readonly service: string }): boolean =>
+    namespace === "" || service.startsWith(`${namespace}/`);
+  return listing?.regions.map((region) => ({
+    ...region,
+    exported: region.exported.filter(isAsked),
+    failingOver: region.failingOver.filter(isAsked),
+    blockedFailovers: region.blockedFailovers.filter(isAsked),
+  }));
 }
 
 /** Fetches replica ids and identities that are used twice. Ignores errors, as a replica without a CA rejects the call. */

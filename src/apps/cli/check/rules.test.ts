@@ -23,6 +23,7 @@ import { CONNECTION_FAULT_CASES } from "../../../../test/support/check/connectio
 import { healthyFacts } from "../../../../test/support/check/facts.ts";
 import { KUBERNETES_FAULT_CASES } from "../../../../test/support/check/kubernetes-faults.ts";
 import { NATS_FAULT_CASES } from "../../../../test/support/check/nats-faults.ts";
+import { REGION_FAULT_CASES } from "../../../../test/support/check/region-faults.ts";
 import { SERVER_FAULT_CASES } from "../../../../test/support/check/server-faults.ts";
 import { SERVICE_FAULT_CASES } from "../../../../test/support/check/services-faults.ts";
 import { STATUS_FAULT_CASES } from "../../../../test/support/check/status-faults.ts";
@@ -42,6 +43,7 @@ const FAULTS = [
   ...ALARM_FAULT_CASES,
   ...ACCESS_FAULT_CASES,
   ...STATUS_FAULT_CASES,
+  ...REGION_FAULT_CASES,
   ...KUBERNETES_FAULT_CASES,
 ];
 

@@ -320,6 +320,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
       'weir join "$TOKEN" --identity .weir/staging',
     ],
   ],
+  "weir regions": [["Show whether each region is connected", "weir regions"]],
   "weir region": [
     [
       "In the region us, invite the region eu",
@@ -337,7 +338,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ],
     [
       "Export a namespace through this cluster's relay",
-      'weir region invite eu --export "shop/*" --relay relay.us.example.com:15443',
+      "weir region invite eu --export 'shop/*' --relay relay.us.example.com:15443",
     ],
   ],
   "weir region join": [

@@ -7,6 +7,7 @@ import type { DrainWaiter } from "../../../drains/drain-waits.ts";
 import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { MirrorRecords } from "../mirrors/mirror-records.ts";
+import type { Regions } from "../regions/regions.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { ResourceService } from "../resources/resource-service.ts";
 import type { Resources } from "../resources/resources.ts";
@@ -43,6 +44,7 @@ export interface AccessOptions {
   readonly statusReports: StatusReports;
   readonly drops: ReplicaDropCounter;
   readonly weights: ServiceWeights;
+  readonly regions: Pick<Regions, "imports">;
 }
 
 export function createGuardedServices(guard: Guard, options: AccessOptions): GuardedServices {
@@ -52,6 +54,6 @@ export function createGuardedServices(guard: Guard, options: AccessOptions): Gua
     watches: new WatchAccess(guard, options),
     resources: guardResources(guard, options.resources, options.drains),
     admin: new AdminAccess(guard, options.admin),
-    traffic: new TrafficAccess(guard, options.replica, options.traffic, options.discovery),
+    traffic: new TrafficAccess(guard, options.replica, options.traffic, options),
   };
 }

@@ -3,9 +3,11 @@ import type { TrafficService } from "../../../api/traffic-service.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { Page, PageRequest } from "../../../registry/page.ts";
 import { ALL_ITEMS_PAGE } from "../../../registry/page.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { NO_METADATA } from "../../../shared/core/instance.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
+import type { Imports } from "../regions/imports.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Guard } from "../rights/guard.ts";
 import { reportServiceCallers } from "../service-access/service-callers.ts";
@@ -18,8 +20,18 @@ export class TrafficAccess implements TrafficService {
   readonly #replica: RegistryReplica;
   readonly #traffic: MeshTraffic;
   readonly #discovery: Discovery;
+  readonly #imports: Imports;
 
-  constructor(guard: Guard, replica: RegistryReplica, traffic: MeshTraffic, discovery: Discovery) {
+  constructor(
+    guard: Guard,
+    replica: RegistryReplica,
+    traffic: MeshTraffic,
+    {
+      discovery,
+      regions,
+    }: { readonly discovery: Discovery; readonly regions: { readonly imports: Imports } },
+  ) {
+    this.#imports = regions.imports;
     this.#discovery = discovery;
     this.#guard = guard;
     this.#replica = replica;
@@ -29,7 +41,10 @@ export class TrafficAccess implements TrafficService {
   list(caller: Principal, namespace: string, page: PageRequest): Page<ServiceTrafficSummary> {
     const { items, nextPageToken } = this.#registered(caller, namespace, page);
     const routed = nextPageToken === "" ? this.#routedOnly(namespace) : [];
-    return { items: [...items, ...routed.map((key) => this.#measured(key, 0, 0))], nextPageToken };
+    return {
+      items: [...items, ...routed.map((key) => this.#summary(key, this.#imported(key) ?? []))],
+      nextPageToken,
+    };
   }
 
   #registered(
@@ -47,22 +62,16 @@ export class TrafficAccess implements TrafficService {
 
   detail(caller: Principal, key: ServiceKey): TrafficDetail {
     this.#guard.allow(caller, "list", key);
-    const isRouted = this.#routedOnly("").includes(key);
-    const records = isRouted
-      ? []
-      : this.#replica.listInstances(key, NO_METADATA, ALL_ITEMS_PAGE).items;
+    const endpoints = this.#imported(key) ?? this.#local(key);
     const stats = this.#traffic.of(key);
     const nowMs = this.#traffic.clock.nowMs();
     const byId = new Map(stats?.endpoints(nowMs).map((one) => [one.id, one]));
-    const serving = records.filter(
-      ({ endpoint: { state } }) => state === "healthy" || state === "suspect",
-    );
     return {
-      service: this.#measured(key, records.length, serving.length),
-      instances: records.map(({ id, endpoint }) => ({
+      service: this.#summary(key, endpoints),
+      instances: endpoints.map(({ id, state }) => ({
         ...(byId.get(id) ?? NO_FIGURES),
         id,
-        state: endpoint.state,
+        state,
       })),
       callers: stats?.callers(nowMs) ?? [],
       operations: stats?.operations(nowMs) ?? [],
@@ -86,6 +95,23 @@ export class TrafficAccess implements TrafficService {
       nextPageToken,
       observedMs: clock.nowMs() - startedAtMs,
     };
+  }
+
+  #imported(key: ServiceKey): readonly Endpoint[] | undefined {
+    const view = this.#imports.covers(key) ? this.#imports.published.find(key) : undefined;
+    return view?.exists ? view.endpoints() : undefined;
+  }
+
+  #local(key: ServiceKey): readonly Endpoint[] {
+    if (this.#routedOnly("").includes(key)) return [];
+    return this.#replica
+      .listInstances(key, NO_METADATA, ALL_ITEMS_PAGE)
+      .items.map(({ endpoint }) => endpoint);
+  }
+
+  #summary(key: ServiceKey, endpoints: readonly Endpoint[]): ServiceTrafficSummary {
+    const serving = endpoints.filter(({ state }) => state === "healthy" || state === "suspect");
+    return this.#measured(key, endpoints.length, serving.length);
   }
 
   #routedOnly(namespace: string): ServiceKey[] {

@@ -5,7 +5,9 @@ import type { AdminService, RegistryService } from "../../../api/registry-servic
 import { ALL_ITEMS_PAGE } from "../../../registry/page.ts";
 import { type Instance, NO_METADATA } from "../../../shared/core/instance.ts";
 import { METRICS_CONTENT_TYPE } from "../../../shared/core/metrics-text.ts";
+import { splitServiceKey } from "../../../shared/core/names.ts";
 import { readinessText } from "../../../shared/core/readiness-check.ts";
+import { splitImportKey } from "../../../shared/core/regions.ts";
 import type {
   AdminRequest,
   AdminRoutes,
@@ -13,6 +15,9 @@ import type {
 } from "../../../shared/http/admin-http.ts";
 import { serviceFromQuery } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
+import { countStates, listImports } from "../regions/import-listing.ts";
+import type { RegionReads } from "../regions/region-reads.ts";
+import type { Regions } from "../regions/regions.ts";
 import { LongPollLimiter } from "../waiting-queries.ts";
 import type { AdminViews } from "./admin-views.ts";
 import { endpointsPage } from "./endpoints-page.ts";
@@ -27,7 +32,12 @@ import {
   SCRAPE_METADATA_KEY,
 } from "./prometheus-targets.ts";
 import { type ReadinessFacts, ReadinessTracker } from "./readiness.ts";
-import { serviceTrafficPage, trafficPage, trendsPage } from "./traffic-pages.ts";
+import {
+  type ListedService,
+  serviceTrafficPage,
+  trafficPage,
+  trendsPage,
+} from "./traffic-pages.ts";
 
 const NOT_SETTLED_RESPONSE = {
   status: 503,
@@ -75,8 +85,10 @@ interface PageParts extends MeshFactsSource {
     readonly registry: RegistryService;
     readonly admin: AdminService;
     readonly policies: PolicyService;
+    readonly regionTrust: RegionReads;
   };
-  readonly features: { readonly pages: AdminRoutes };
+  readonly regions: Pick<Regions, "imports">;
+  readonly features: MeshFactsSource["features"] & { readonly pages: AdminRoutes };
 }
 
 /** The admin port's read-only routes. Each route checks the caller's rights. */
@@ -85,7 +97,6 @@ export function adminPages(
   alarms: { metrics(): string; page(): AdminPages["alarms"]; report(): AlarmReport },
 ): AdminRoutes {
   const { registry, admin, policies } = plane.access;
-  const { store, clock } = plane.traffic;
   const waiting = new LongPollLimiter(MAX_WAITING);
   const findings = findingsPage(plane, alarms.report);
   return {
@@ -110,19 +121,8 @@ export function adminPages(
     }),
     "/instances": (request) => instancesPage(registry, request),
     "/endpoints": (request) => endpointsPage(registry, waiting, serviceFromQuery(request), request),
-    "/traffic": (request) => {
-      const { caller, query } = request;
-      if (!query.has("service")) {
-        return trafficPage(plane.traffic, registry.listServices(caller, "", ALL_ITEMS_PAGE).items);
-      }
-      const key = serviceFromQuery(request);
-      registry.resolve(caller, key);
-      return serviceTrafficPage(plane.traffic, key);
-    },
+    ...trafficRoutes(plane),
     "/prometheus/targets": targetsPage(plane),
-    "/trends": ({ caller }) => {
-      return trendsPage(store, clock, registry.listServices(caller, "", ALL_ITEMS_PAGE).items);
-    },
     ...plane.features.pages,
     "/policy": (request) => policyPage(policies, request.caller, serviceFromQuery(request)),
     "/events": ({ caller, query }) => ({
@@ -148,6 +148,35 @@ export function adminPages(
       status: 200,
       body: admin.agents(caller, ALL_ITEMS_PAGE).items satisfies AdminPages["agents"],
     }),
+  };
+}
+
+/** The pages list imports only with `?imports`, so that existing scripts see only local services. */
+function trafficRoutes({ access, traffic, regions }: PageParts): AdminRoutes {
+  const servicesOf = ({ caller, query }: AdminRequest): ListedService[] => [
+    ...access.registry.listServices(caller, "", ALL_ITEMS_PAGE).items,
+    ...(query.has("imports") ? listImports(regions.imports) : []).map((view) => ({
+      key: view.key,
+      namespace: view.namespace,
+      name: view.service,
+      defaults: view.defaults,
+      records: view,
+      states: countStates(view),
+      region: splitImportKey(view.key)?.region,
+    })),
+  ];
+  return {
+    "/traffic": (request) => {
+      const { caller, query } = request;
+      if (!query.has("service")) return trafficPage(traffic, servicesOf(request));
+      const key = serviceFromQuery(request);
+      const isImport =
+        regions.imports.covers(key) &&
+        access.regionTrust.imports(caller, splitServiceKey(key)).imports.length > 0;
+      if (!isImport) access.registry.resolve(caller, key);
+      return serviceTrafficPage(traffic, key);
+    },
+    "/trends": (request) => trendsPage(traffic.store, traffic.clock, servicesOf(request)),
   };
 }
 

@@ -8,6 +8,7 @@ import type {
 } from "../../../diagnosis/facts.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { RegisteredService } from "../../../registry/core/record.ts";
+import type { RegionOverviewSource } from "../regions/region-overview.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
 import { reportServiceCallers } from "../service-access/service-callers.ts";
@@ -19,7 +20,7 @@ import type { AdminViews } from "./admin-views.ts";
 /** The address that CLI commands use when `--server` is omitted. */
 const DEFAULT_ADDRESS = "127.0.0.1:7400";
 
-export interface MeshFactsSource extends StatusSource {
+export interface MeshFactsSource extends StatusSource, RegionOverviewSource {
   readonly admin: AdminViews;
   readonly replica: RegistryReplica;
   readonly discovery: Discovery;
@@ -61,6 +62,7 @@ export function collectMeshFacts(
     services,
     alarms,
     reported: collectReportedStatus(plane),
+    regions: plane.features.open.regionTrust.overview(),
     get callers() {
       return services.map(({ callers }) => callers);
     },

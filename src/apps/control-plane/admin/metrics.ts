@@ -4,6 +4,8 @@ import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import { type MetricSample, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import { lostLines } from "../../../shared/log/lost-lines.ts";
+import { writeRegionMetrics } from "../regions/region-metrics.ts";
+import type { RegionOverviewSource } from "../regions/region-overview.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
 import { addRightsMetrics } from "../rights/rights-metrics.ts";
@@ -19,7 +21,7 @@ import { writeInstanceMetrics } from "./instance-metrics.ts";
 import { writeRequestMetrics } from "./request-metrics.ts";
 import { writeTrafficMetrics } from "./traffic-metrics.ts";
 
-export interface ServerMetricsSource {
+export interface ServerMetricsSource extends RegionOverviewSource {
   readonly replica: RegistryReplica;
   readonly admin: AdminViews;
   readonly watches: WatchSessions;
@@ -31,7 +33,17 @@ export interface ServerMetricsSource {
 }
 
 export function renderServerMetrics(
-  { replica, admin, watches, xds, traffic, rights, statusReports, drops }: ServerMetricsSource,
+  {
+    replica,
+    admin,
+    watches,
+    xds,
+    traffic,
+    rights,
+    statusReports,
+    drops,
+    features,
+  }: ServerMetricsSource,
   status: ServerStatus,
 ): string {
   const text = new MetricsBuilder();
@@ -41,6 +53,7 @@ export function renderServerMetrics(
   ]);
   writeInstanceMetrics(text, replica.registry.services);
   writeStatusMetrics(text, statusReports);
+  writeRegionMetrics(text, features.open.regionTrust.overview());
   text.counter(
     "weir_reports_dropped_total",
     "Data from agents that this replica dropped. The kind label is traffic_report, traffic_row (beyond a limit of the statistics), status_report or forbidden_report. The log gives the cause once a minute.",

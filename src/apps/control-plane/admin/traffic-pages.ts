@@ -19,17 +19,25 @@ import type { TrafficPoint } from "../../../telemetry/core/traffic-series.ts";
 import type { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
 import type { MeshTraffic } from "../traffic/traffic.ts";
 
+/** A local service or an import. */
+export interface ListedService
+  extends Pick<RegisteredService, "key" | "namespace" | "name" | "states" | "defaults"> {
+  readonly records: { readonly size: number };
+  readonly region?: string | undefined;
+}
+
 export function trafficPage(
   traffic: MeshTraffic,
-  services: readonly RegisteredService[],
+  services: readonly ListedService[],
 ): HttpAnswer<AdminPages["traffic"]> {
   const { clock } = traffic;
   const nowMs = clock.nowMs();
-  const body = services.map(({ key, namespace, name, records, states, defaults }) => {
+  const body = services.map(({ key, namespace, name, records, states, defaults, region }) => {
     const stats = traffic.of(key);
     return {
       namespace,
       name,
+      ...(region && { region }),
       instances: records.size,
       ...states,
       balancing: defaults?.policy ?? "",
@@ -109,7 +117,7 @@ const STEPS = 6;
 export function trendsPage(
   store: TrafficStore,
   clock: Clock,
-  services: readonly RegisteredService[],
+  services: readonly ListedService[],
 ): HttpAnswer<AdminPages["trends"]> {
   const nowMs = clock.nowMs();
   const trends = services.map(({ key }) => {

@@ -27,7 +27,7 @@ const DRAIN_MUTES_MS = 3_600_000;
 export interface AlarmFactsSource extends MeshFactsSource {
   readonly watches: WatchSessions;
   readonly regions: Pick<Regions, "imports">;
-  readonly features: {
+  readonly features: MeshFactsSource["features"] & {
     readonly open: {
       readonly rollouts: { readonly running: Rollouts };
       readonly gateways: { readonly reports: { certificates(): GatewayCertificateFacts[] } };
@@ -69,9 +69,10 @@ export class AlarmFactsCollector {
   }
 
   #routedOnly(nowMs: number): NonNullable<MeshFacts["routedOnly"]> {
-    const { replica, discovery } = this.#plane;
+    const { replica, regions } = this.#plane;
     return [...this.#health.services].flatMap(([key, health]) => {
-      if (replica.registry.services.has(key) || !discovery.find(key)?.exists) return [];
+      if (replica.registry.services.has(key) || !regions.imports.findCallable(key)?.exists)
+        return [];
       const { namespace, service: name } = splitServiceKey(key);
       return { name: cliServiceName({ namespace, name }), incidents: health.incidents(nowMs) };
     });

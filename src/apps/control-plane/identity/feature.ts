@@ -1,6 +1,6 @@
+import type { ClusterStatus } from "../../../api/registry-service.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type { Log } from "../../../shared/log/log.ts";
-import type { AdminViews } from "../admin/admin-views.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { IdentityGuard } from "./identity-guard.ts";
 import { identityService } from "./io/api/identity-server.ts";
@@ -9,7 +9,7 @@ import type { IdentityContext, StartedIdentity } from "./start-identity.ts";
 
 export interface IdentityParts extends Partial<Pick<StartedIdentity, "ca" | "unjoined">> {
   readonly resources: Resources;
-  readonly admin: AdminViews;
+  readonly admin: { cluster(): ClusterStatus | undefined };
   readonly watches: WatchSessions;
   readonly guard: IdentityGuard;
   readonly log: Log;

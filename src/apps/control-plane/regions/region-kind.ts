@@ -73,6 +73,7 @@ export const REGION: ResourceKind<RegionSpec> = {
   scope: "mesh",
   capability: "regions",
   needsIdentityPermission: true,
+  affectsAllServices: true,
   maxCount: MAX_REGIONS,
   whyInvalidName({ namespace, name }) {
     if (namespace !== DEFAULT_NAMESPACE)

@@ -84,7 +84,9 @@ export function regionStatusOf(
 function failoverProblems(name: string, spec: RegionSpec, imports: Imports): string[] {
   const { failover = [] } = spec;
   if (failover.length > 0 && !isImporting(spec))
-    return ["no service can fail over, because the Region has no addresses; add them"];
+    return [
+      "no service can fail over, because the Region has no addresses; export a service in that region, or add its addresses",
+    ];
   return failover.flatMap((pattern) => {
     const service = serviceOfPattern(pattern);
     const key = service && importKey(service, name);

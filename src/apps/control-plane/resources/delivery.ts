@@ -64,7 +64,9 @@ export class ResourceDelivery {
 
   /** Returns the services that a resource configures. */
   servicesOf(key: ResourceKey): ServiceKey[] {
-    if (this.#kindOf(key)?.scope !== "namespace") return [serviceOfResource(key)];
+    const kind = this.#kindOf(key);
+    if (kind?.affectsAllServices) return this.#discovery.views().map((view) => view.key);
+    if (kind?.scope !== "namespace") return [serviceOfResource(key)];
     const { namespace } = splitResourceKey(key);
     return this.#discovery
       .views()

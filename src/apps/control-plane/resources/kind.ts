@@ -21,6 +21,8 @@ export interface ResourceKind<Spec = unknown> {
   readonly scope?: "service" | "namespace" | "mesh" | "internal";
   /** Whether a change requires the `identity` permission instead of `policy`. Only for the scope `mesh`. */
   readonly needsIdentityPermission?: boolean;
+  /** Whether a change can alter the record of any service, so that `--wait` must wait for all agents. */
+  readonly affectsAllServices?: boolean;
   /** The maximum number of resources of this kind. */
   readonly maxCount?: number;
   /** Returns why a resource of this kind cannot have this name. */

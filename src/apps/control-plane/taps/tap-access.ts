@@ -7,6 +7,7 @@ import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import type { TapBatch, TapQuery } from "../../../telemetry/core/tap/tap.ts";
+import type { Regions } from "../regions/regions.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Guard } from "../rights/guard.ts";
 import { OpenTaps } from "./open-taps.ts";
@@ -17,11 +18,12 @@ export interface TapAccessOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly replica: RegistryReplica;
+  readonly regions: Pick<Regions, "imports">;
 }
 
 /** Each poll is authorized, so a tap ends when its caller loses the right. */
 export function tapAccess(
-  { guard, clock, log, replica }: TapAccessOptions,
+  { guard, clock, log, replica, regions }: TapAccessOptions,
   pollEverywhere: (query: TapQuery) => Promise<TapBatch>,
 ): TapService {
   const open = new OpenTaps(clock);
@@ -43,7 +45,7 @@ export function tapAccess(
       });
       const isUsed = batch.agentIds.length > 0 || batch.gaps.some(({ agentId }) => agentId !== "");
       // `listInstances` is called only because it throws if the service does not exist.
-      if (service !== "" && !isUsed && !replica.mayLack)
+      if (service !== "" && !isUsed && !replica.mayLack && !regions.imports.covers(key))
         replica.listInstances(key, NO_METADATA, { size: 1, token: "" });
       return batch;
     },

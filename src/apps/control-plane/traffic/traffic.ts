@@ -1,6 +1,7 @@
 import type { Registry } from "../../../registry/core/registry.ts";
 import { sweepIntervalMs } from "../../../registry/core/retention.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
+import { splitImportKey } from "../../../shared/core/regions.ts";
 import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { repeatEvery } from "../../../shared/timing/repeat.ts";
@@ -129,7 +130,9 @@ export class MeshTraffic {
   /** Keeps a service in the registry while its callers still fail to find an instance. */
   #noteMissed(sum: OutboundTraffic): void {
     const { namespace, service, hadInstances } = sum;
-    const isKnown = hadInstances || this.#registry.services.has(serviceKey(namespace, service));
+    const key = serviceKey(namespace, service);
+    // A failing import must not create a local service, which would hide the import.
+    const isKnown = (hadInstances && !splitImportKey(key)) || this.#registry.services.has(key);
     if (isKnown && hasNoInstanceFailure(sum)) this.#registry.missed(namespace, service);
   }
 

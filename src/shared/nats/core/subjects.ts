@@ -21,6 +21,7 @@ export const DEFAULT_SHARD = "0";
  * - `gateways`: the names of connected gateways. `gateway-reports`: their reports.
  * - `consul`: TTL reports for the replica that runs the check. `resources`: digests of the active resources.
  * - `alarms`: problems that only one replica sees, and sent notifications. `status`: the agents' status reports.
+ * - `regions`: the other regions from which a replica has just heard.
  */
 export type SubjectKind =
   | "delta"
@@ -35,6 +36,7 @@ export type SubjectKind =
   | "gateways"
   | "gateway-reports"
   | "limits"
+  | "regions"
   | "status"
   | "tap"
   | "weights";

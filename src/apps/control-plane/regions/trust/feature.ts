@@ -1,30 +1,34 @@
 import type { ServerHostState } from "../../../../api/server-host.ts";
+import type { RegionView } from "../../../../gen/weir/v1/region.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { CleanupStack } from "../../../../shared/process/cleanup-stack.ts";
 import { systemClock } from "../../../../shared/timing/system-clock.ts";
 import type { ClusterCa } from "../../identity/io/cluster-ca.ts";
 import type { Guard } from "../../rights/guard.ts";
+import type { TopicPeers } from "../../topic.ts";
 import { importFiles } from "../io/import-files.ts";
+import { regionService } from "../io/region-server.ts";
+import { type OverviewParts, regionOverview } from "../region-overview.ts";
+import { regionPages, regionReads } from "../region-reads.ts";
 import type { Regions } from "../regions.ts";
 import { GrpcRegionLink } from "./io/grpc-region-link.ts";
 import { RegionJoining } from "./io/joining.ts";
 import { type LinkServerOptions, regionLinkService } from "./io/link-server.ts";
-import { regionService } from "./io/region-server.ts";
 import type { LinkParts } from "./io/trust-poller.ts";
 import { RegionContacts } from "./region-contacts.ts";
 import { TrustExchange } from "./trust-exchange.ts";
 import { RegionTrustStore, type RegionTrustStoreOptions } from "./trust-store.ts";
 
-export interface RegionTrustParts extends Omit<RegionTrustStoreOptions, "ca"> {
+export interface RegionTrustParts extends Omit<RegionTrustStoreOptions, "ca">, OverviewParts {
   readonly ca?: ClusterCa | undefined;
-  readonly regions: Regions;
   readonly guard: Guard;
   readonly host: ServerHostState;
 }
 
 export interface RegionTrustContext {
-  readonly config: { readonly stateDir?: string | undefined };
+  readonly config: { readonly replicaId: string; readonly stateDir?: string | undefined };
+  readonly peers?: TopicPeers | undefined;
   readonly log: Log;
   readonly background: CleanupStack;
   readonly plane: {
@@ -47,17 +51,28 @@ export const regionTrust = {
       return link;
     };
     const options = { ...parts, secured };
+    const overview = (): RegionView[] => regionOverview(parts, link);
+    const reads = regionReads(parts.guard, parts.regions.imports, overview);
     return {
-      api: undefined,
+      api: reads,
+      overview,
+      pages: regionPages(reads),
       link,
-      grpc: () => [regionService(options), regionLinkService(options)],
+      grpc: () => [regionService(options, reads), regionLinkService(options)],
     };
   },
-  async run({ config: { stateDir }, log, background, plane }: RegionTrustContext) {
+  async run({
+    config: { replicaId, stateDir },
+    peers,
+    log,
+    background,
+    plane,
+  }: RegionTrustContext) {
     const parts = plane.features.open.regionTrust.link;
     if (parts === undefined || stateDir === undefined) return {};
     const link = new GrpcRegionLink(parts);
     background.defer(link.start());
+    if (peers !== undefined) background.defer(parts.contacts.share(replicaId, peers));
     background.defer(plane.regions.start({ link, store: importFiles(stateDir, systemClock, log) }));
     return {};
   },

@@ -93,7 +93,7 @@ export class GrpcRegionLink implements RegionLink {
         this.#cancelRetry = clock.after(EXCHANGE_INTERVAL_MS, () => this.#reconcile());
     });
     const regions = store.list().filter(({ state }) => state !== "claimed");
-    contacts.retain(regions.map(({ id }) => id));
+    contacts.track(regions.map(({ id }) => id));
     const ownState = [
       digestOf(store.ca.members.trust),
       ...regions.map(({ name }) => store.specChangedAtMs(name)),
