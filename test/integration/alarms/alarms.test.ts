@@ -83,6 +83,11 @@ describe.skipIf(findNatsServer() === undefined)("alarms in a cluster", () => {
     server.closeAllConnections();
     server.close();
     await told(1);
+    // A leader that stops before it has read the webhook's response leaves the notification to its successor.
+    await waitUntil(async () => {
+      const page = await fetch(`http://${led.adminAddress}/alarms`);
+      expect(await page.json()).toMatchObject({ channels: [{ sentCount: 1 }] });
+    });
     await led.stop();
     const isSending = async () => {
       const page = await fetch(`http://${other.adminAddress}/alarms`);
