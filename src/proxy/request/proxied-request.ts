@@ -644,8 +644,8 @@ export class ProxiedRequest implements AttemptListener {
   #note(load: EndpointLoad, service: UpstreamService, detail: string): void {
     this.#tried ??= [];
     this.#tried.push(load);
-    const port = this.#targetOf(service, load)?.port ?? 0;
-    const where = `${load.endpoint.id} at ${formatAddress(load.endpoint.address, port)}`;
+    const { address = load.endpoint.address, port = 0 } = this.#targetOf(service, load) ?? {};
+    const where = `${load.endpoint.id} at ${formatAddress(address, port)}`;
     if (this.#tried.length > MAX_DESCRIBED_ATTEMPTS) return;
     this.#history += `${this.#history === "" ? "" : "; "}${where}: ${detail}`;
   }
