@@ -120,12 +120,15 @@ export class FailoverStandIns implements StandIns {
   }
 }
 
-/** Returns the agent's service, unless it is the watched service, which an instance's agent watches for its access rules. */
+/**
+ * Returns the service as which the agent calls. An instance's own agent watches the service for its access rules, so it
+ * counts as a caller only when its status report says so.
+ */
 function callerOf(agent: ServiceAgent): ServiceKey | undefined {
   if (!(agent instanceof Subscription)) return undefined;
   const { watcher, view } = agent as StreamSubscription;
   const caller = parseSpiffeId(watcher.hello.identity ?? "")?.name as ServiceKey | undefined;
-  return caller === view.key ? undefined : caller;
+  return caller === view.key || watcher.hello.served?.includes(view.key) ? undefined : caller;
 }
 
 function whyNoFailover(agent: ServiceAgent, { view, since, callers }: UsableTarget): string {

@@ -78,11 +78,12 @@ class TestRegion {
     );
   }
 
-  agent(capabilities = ["regions"]) {
+  agent(capabilities = ["regions"], served: string[] = []) {
     const identity = "spiffe://weir/ns/default/svc/web";
     return new TestAgent(this.plane, `agent${capabilities}`, true, [], "", {
       capabilities,
       identity,
+      served,
     });
   }
 
@@ -338,6 +339,25 @@ describe("the drain of a last instance", () => {
     await pass(2_500, answer);
     expect((await result).pending.map(({ detail }) => detail).join()).toContain("cannot fail over");
   });
+
+  it.each([
+    [false, "safe"],
+    [true, "deadline"],
+  ])(
+    "with an agent for several services whose isCaller is %s, ends as %s",
+    async (isCaller, outcome) => {
+      const { eu, pass } = await twoRegions({ callers: ["cart"] });
+      eu.add("e1");
+      const flags = { isActive: false, isUnreachable: false, isForbidden: true, isCaller };
+      const failovers = [{ ...flags, service: ORDERS, target: IMPORT, reason: "not in callers" }];
+      eu.plane.statusReports
+        .open("agentregions", "")
+        .report({ ...EMPTY_STATUS, failovers, sequence: 1 });
+      const { answer, result } = drain(eu, "e1", eu.agent(undefined, ["default/web", ORDERS]));
+      await pass(2_500, answer);
+      expect((await result).outcome).toBe(outcome);
+    },
+  );
 
   it("is not safe in both regions at once", async () => {
     const { us, eu, pass } = await twoRegions();
