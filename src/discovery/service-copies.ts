@@ -40,9 +40,13 @@ export class ServiceCopies extends Discovery {
     endpoints: readonly Endpoint[],
     reasons: readonly EndpointRemoval[] = [],
   ): void {
+    const view = this.find(key);
+    const keptCount = endpoints.reduce((count, { id }) => count + (view?.get(id) ? 1 : 0), 0);
+    // Most changes remove nothing, and searching a large service for removals takes milliseconds.
+    if (keptCount === view?.size) return void this.update(key, endpoints, []);
     const kept = new Set(endpoints.map(({ id }) => id));
     const known = new Map(reasons.map((removal) => [removal.id, removal]));
-    const gone = (this.find(key)?.endpoints() ?? []).filter(({ id }) => !kept.has(id));
+    const gone = (view?.endpoints() ?? []).filter(({ id }) => !kept.has(id));
     const removals = gone.map((one) => known.get(one.id) ?? reversibleRemoval(one));
     this.update(key, endpoints, removals);
   }

@@ -24,7 +24,7 @@ import type {
   SavedAgentSnapshot,
   SavedService,
 } from "../last-known-good.ts";
-import { decodeService, encodeService } from "./saved-service.ts";
+import { decodeService, writeService } from "./saved-service.ts";
 
 /** The maximum age of saved endpoints. Older addresses may have been reassigned to other processes. */
 export const MAX_SAVED_AGE_MS = 24 * 3_600_000;
@@ -108,9 +108,8 @@ function* encode({ services, positions }: AgentSnapshot, wallMs: number): Genera
     let start = 0;
     do {
       const part = service.endpoints.slice(start, start + ENDPOINTS_PER_SLICE);
-      slice.bytes(
-        encodeService({ ...service, ...(start > 0 && { resources: [] }), endpoints: part }),
-      );
+      const message = { ...service, ...(start > 0 && { resources: [] }), endpoints: part };
+      writeService(message, slice.fork()).join();
       start += ENDPOINTS_PER_SLICE;
       count += part.length + 1;
       if (count >= ENDPOINTS_PER_SLICE) {

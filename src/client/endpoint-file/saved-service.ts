@@ -1,3 +1,4 @@
+import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import {
   resumeTokenFromWire,
   resumeTokenToWire,
@@ -5,19 +6,27 @@ import {
   serviceResourcesFromWire,
 } from "../../discovery/wire/update.ts";
 import { ResolveResponse } from "../../gen/weir/v1/discovery.ts";
-import { endpointFromWire, endpointToWire } from "../../shared/wire/endpoint.ts";
+import { endpointFromWire, writeEndpoint } from "../../shared/wire/endpoint.ts";
 import { uncheckedDefaults } from "../../shared/wire/instance.ts";
 import type { SavedService } from "../last-known-good.ts";
 
+/** The tag of `ResolveResponse.endpoints`. */
+const ENDPOINTS = 18;
+
 /** Encodes a service as a `weir.v1.ResolveResponse`, for an agent to save to disk. */
-export function encodeService(saved: SavedService): Uint8Array {
+export function writeService(
+  saved: SavedService,
+  writer: BinaryWriter = new BinaryWriter(),
+): BinaryWriter {
   const message: ResolveResponse = {
     service: serviceRecordToWire(saved),
-    endpoints: saved.endpoints.map(endpointToWire),
+    endpoints: [],
     ...resumeTokenToWire(saved.resume),
     settled: true,
   };
-  return ResolveResponse.encode(message).finish();
+  ResolveResponse.encode(message, writer);
+  for (const endpoint of saved.endpoints) writeEndpoint(endpoint, writer.uint32(ENDPOINTS));
+  return writer;
 }
 
 /** @throws Error for malformed bytes. */

@@ -5,7 +5,7 @@ import {
   TEST_EPOCH,
 } from "../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch } from "../../../test/support/client/watching.ts";
-import { decodeService, encodeService } from "../../client/endpoint-file/saved-service.ts";
+import { decodeService, writeService } from "../../client/endpoint-file/saved-service.ts";
 import type { ServiceUpdate } from "../../discovery/core/update.ts";
 import { ROLLBACK_DELAY_MS } from "./older-resources.ts";
 
@@ -71,7 +71,11 @@ test("an agent accepts an older resource revision if the replica does not catch 
 
 test("a restarted agent also ignores an older resource revision", () => {
   const { table } = startOrdersWatch();
-  table.restore(anAgent().table.saved().map(encodeService).map(decodeService));
+  table.restore(
+    anAgent()
+      .table.saved()
+      .map((one) => decodeService(writeService(one).finish())),
+  );
   table.apply(record(4), OTHER);
   expect(table.saved()[0]?.resources).toMatchObject([{ revision: 5 }]);
 });

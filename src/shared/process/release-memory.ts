@@ -19,6 +19,8 @@ const USUAL: HeapLimits = { youngBytes: 8 * 2 ** 20, growthPercent: 30 };
  */
 const WITH_BACKLOG: HeapLimits = { youngBytes: 32 * 2 ** 20, growthPercent: 100 };
 
+const V8_DEFAULTS: HeapLimits = { youngBytes: Number.POSITIVE_INFINITY, growthPercent: 0 };
+
 /**
  * Frees the memory that only startup needed, about half of the heap, which V8 would retain in a mostly idle process.
  * Takes about 60 ms.
@@ -42,18 +44,34 @@ export function keepHeapSmall(): void {
  * `--max-semi-space-size` only at startup, so the growth factor is adjusted after each collection instead.
  */
 export function limitHeapGrowth(admission: AdmissionQueues): void {
+  followLimits(() => (admission.hadStreamBacklog ? WITH_BACKLOG : USUAL));
+}
+
+/**
+ * Keeps a replica's young generation at the size that it has after startup. A large import would double that size, and
+ * the rarer collections would also leave more unused buffers allocated.
+ * @returns a function that restores V8's defaults
+ */
+export function limitYoungGeneration(): () => void {
+  const observer = followLimits(() => ({ ...V8_DEFAULTS, youngBytes: 32 * 2 ** 20 }));
+  return () => {
+    observer.disconnect();
+    setFlagsFromString(growthFlags(V8_DEFAULTS, 0));
+  };
+}
+
+function followLimits(limits: () => HeapLimits): PerformanceObserver {
   let flags = "";
   const update = (): void => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
-    const wanted = growthFlags(
-      admission.hadStreamBacklog ? WITH_BACKLOG : USUAL,
-      young?.space_size ?? 0,
-    );
+    const wanted = growthFlags(limits(), young?.space_size ?? 0);
     if (wanted !== flags) setFlagsFromString(wanted);
     flags = wanted;
   };
   update();
-  new PerformanceObserver(update).observe({ type: "gc" });
+  const observer = new PerformanceObserver(update);
+  observer.observe({ type: "gc" });
+  return observer;
 }
 
 function growthFlags(limits: HeapLimits, youngBytes: number): string {

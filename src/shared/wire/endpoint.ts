@@ -43,6 +43,13 @@ export function encodeEndpoint(endpoint: Endpoint): Uint8Array {
   return bytes;
 }
 
+/** Writes a length-prefixed `weir.v1.Endpoint`. It uses the bytes of `encodeEndpoint` if they exist, but keeps no new ones. */
+export function writeEndpoint(endpoint: Endpoint, to: BinaryWriter): void {
+  const known = encoded.get(endpoint);
+  if (known === undefined) EndpointMessage.encode(endpointToWire(endpoint), to.fork()).join();
+  else to.bytes(known);
+}
+
 export function endpointToWire(endpoint: Endpoint): EndpointMessage {
   return {
     id: endpoint.id,

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import { NO_LOCALITY } from "../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { ImportCache } from "./import-cache.ts";
 
@@ -17,10 +18,21 @@ function importOrders(exportSpec = '{"regions":[{"callers":["web"]}]}') {
   const send = (count: number) => {
     const view = new ServiceView(KEY, "default", "orders", 0);
     view.resources = [{ kind: "Export", spec: exportSpec, revision: 0 }];
-    const place = { address: { kind: "ip", value: "10.0.0.1" }, ports: [{ port: 80 }], weight: 1 };
+    const place = {
+      address: { kind: "ip", value: "10.0.0.1" },
+      ports: [{ port: 80 }],
+      weight: 1,
+      locality: NO_LOCALITY,
+    };
     for (let i = 0; i < count; i++)
       view.upsert(
-        { ...place, id: `i${i}`, registrationId: `r${i}`, hash: BigInt(i) } as unknown as Endpoint,
+        {
+          ...place,
+          id: `i${i}`,
+          registrationId: `r${i}`,
+          hash: BigInt(i),
+          metadata: new Map([["version", "v1"]]),
+        } as unknown as Endpoint,
         1,
       );
     cache.apply(view.record(true), 1);
@@ -38,6 +50,11 @@ it("keeps the former instances while a region exceeds its quota, and recovers", 
   expect(cache.problems.join()).toContain("limit of 20000 instances");
   expect(send(20_000)).toMatchObject({ set: { size: 20_000 }, isCurrent: true, callers: ["web"] });
   expect(cache.problems).toEqual([]);
+});
+
+it("stores equal labels once", () => {
+  const endpoints = importOrders().send(3)?.set.endpoints() ?? [];
+  expect(new Set(endpoints.map(({ metadata }) => metadata)).size).toBe(1);
 });
 
 it.each(["{", "null", '{"regions":[{"callers":[1]}]}'])(

@@ -14,7 +14,7 @@ import {
   splitServiceKey,
 } from "../../../shared/core/names.ts";
 import { readRegionRecord } from "../../../shared/core/regions.ts";
-import { isPolicyText } from "../../../shared/wire/instance.ts";
+import { isPolicyText, withSharedParts } from "../../../shared/wire/instance.ts";
 import { DEFAULT_QUOTAS } from "../rights/core/rulebook.ts";
 import { regionRecord } from "./core/derived-records.ts";
 import { servicePatterns } from "./region-kind.ts";
@@ -112,7 +112,7 @@ export class ImportCache implements WatchedServices {
     for (const one of saved) {
       const service = this.#record(one);
       if (service === undefined) continue;
-      service.set.restore(one.endpoints, one.resume);
+      service.set.restore(one.endpoints.map(withSharedParts), one.resume);
       this.#recount(service, one.endpoints.length);
     }
   }
@@ -149,7 +149,8 @@ export class ImportCache implements WatchedServices {
     epoch: number,
   ): EndpointUpdateResult {
     const [former, wasCurrent] = [service.set.endpoints(), service.isCurrent];
-    const result = service.set.apply(update, epoch);
+    const upserts = update.upserts.map(withSharedParts);
+    const result = service.set.apply({ ...update, upserts }, epoch);
     const collected = (update.chunk > 0 ? service.count : 0) + update.upserts.length;
     this.#recount(service, result.outcome === "collected" ? collected : service.set.size);
     service.isCurrent = false;
