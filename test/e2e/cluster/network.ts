@@ -162,7 +162,7 @@ function prefixOf(pid: number, more: string): string {
   return `we${pid.toString(36)}${more}`;
 }
 
-function run(command: readonly string[]): void {
+export function run(command: readonly string[]): void {
   const [program = "", ...args] = command;
   const { status, stderr, error } = spawnSync(program, args, { encoding: "utf8" });
   if (status === 0) return;

@@ -39,7 +39,7 @@ export interface RunScale {
   readonly dashboard: DashboardScale;
   /** With `isSmall`, the `alarms` run injects one fault instead of twelve. */
   readonly alarms: { readonly isSmall: boolean };
-  /** With `isSmall`, the `nemesis` run injects two fixed faults instead of faults generated from the seed. */
+  /** The `regions` run shares the seed. With `isSmall`, the `nemesis` run injects two fixed faults instead. */
   readonly nemesis: {
     readonly seed: number;
     readonly isSmall: boolean;

@@ -160,8 +160,10 @@ export class Stage {
   async command(
     args: readonly string[],
     onOutput: (stdout: string) => void = () => undefined,
+    within: readonly string[] = [],
   ): Promise<{ exit: number | string; stdout: string; stderr: string }> {
-    const child = this.#fixture.spawn(process.execPath, [WEIR, ...args], {
+    const [program = "", ...rest] = [...within, process.execPath, WEIR, ...args];
+    const child = this.#fixture.spawn(program, rest, {
       cwd: this.directory,
       stdio: ["ignore", "pipe", "pipe"],
     });

@@ -1,0 +1,239 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { ControlPlaneApi } from "../../../src/api/control-plane-api.ts";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
+import { joinWithNewKey } from "../../../src/identity/member/enrol.ts";
+import { readIdentity, type SavedIdentity } from "../../../src/identity/member/identity-folder.ts";
+import { joinCredentialOf } from "../../../src/identity/member/join-credential.ts";
+import { replicaTlsAccess } from "../../../src/identity/member/member-certificate.ts";
+import type { ChannelAccess } from "../../../src/shared/grpc/client/channel-access.ts";
+import { systemClock as clock } from "../../../src/shared/timing/system-clock.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { COMPILE_CACHE } from "../../support/programs/weir-process.ts";
+import { NatsServerProcess } from "../../support/replication/nats-server.ts";
+import type { SimulatedMachine } from "../cluster/network.ts";
+import type { Stage } from "../harness/stage.ts";
+import type { HistoryRecorder } from "../nemesis/recorder.ts";
+import { SupervisedTestProgram } from "../nemesis/supervised.ts";
+import type { RegionNetwork } from "./network.ts";
+import { PORTS, type RegionName } from "./topology.ts";
+
+/** Node writes its compile cache only at exit, and most of these programs are killed. */
+const FLUSH_CACHE =
+  "--import=data:text/javascript,setTimeout(process.getBuiltinModule('module').flushCompileCache,3000).unref()";
+
+const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
+
+export interface Environment {
+  readonly stage: Stage;
+  readonly recorder: HistoryRecorder;
+  readonly network: RegionNetwork;
+}
+
+/** The secured control plane of one region, and its operator. */
+export class Region {
+  readonly name: RegionName;
+  readonly environment: Environment;
+  readonly machine: SimulatedMachine;
+  readonly replicas: readonly SupervisedTestProgram[];
+  readonly #within: readonly string[];
+  #nats: NatsServerProcess | undefined;
+  #joinFlags: readonly string[] = [];
+
+  /** @param flags further flags of `weir server` */
+  constructor(
+    environment: Environment,
+    name: RegionName,
+    replicaCount: number,
+    flags: readonly string[] = [],
+  ) {
+    this.name = name;
+    this.environment = environment;
+    this.machine = environment.network.machine(name);
+    this.#within = [
+      ...this.machine.within,
+      "env",
+      `NODE_COMPILE_CACHE=${COMPILE_CACHE}`,
+      `NODE_OPTIONS=${FLUSH_CACHE}`,
+    ];
+    this.replicas = Array.from({ length: replicaCount }, (_, i) =>
+      this.#supervise(`${name}-replica-${i}`, `${this.address(PORTS.admin + i)}/healthz`, () => [
+        "server",
+        `--state-dir=${this.path(`${name}-replica-${i}`)}`,
+        `--replica-id=replica-${i}`,
+        `--listen=${this.servers[i]}`,
+        `--advertise=${this.servers[i]}`,
+        `--admin=${this.address(PORTS.admin + i)}`,
+        ...(this.#nats ? [`--nats=${this.#nats.url}`] : []),
+        ...this.#joinFlags,
+        ...flags,
+      ]),
+    );
+  }
+
+  get servers(): string[] {
+    return this.replicas.map((_, i) => this.address(PORTS.grpc + i));
+  }
+
+  get operator(): SavedIdentity {
+    return readIdentity(this.path(`${this.name}-operator`)) as SavedIdentity;
+  }
+
+  address(port: number): string {
+    return `${this.machine.ip}:${port}`;
+  }
+
+  path(...names: string[]): string {
+    return join(this.environment.stage.directory, ...names);
+  }
+
+  /** Creates the CA, and starts the replicas for the first time. */
+  async found(): Promise<void> {
+    const { stage } = this.environment;
+    const [first, ...others] = this.replicas;
+    await this.#command(["init", `--state-dir=${this.path(`${this.name}-replica-0`)}`]);
+    if (others.length > 0) {
+      const logPath = stage.logFor(`${this.name}-nats`);
+      this.#nats = await NatsServerProcess.start({
+        port: PORTS.nats,
+        within: this.machine.within,
+        hasJetStream: true,
+        logPath,
+      });
+      stage.onClose(() => this.#nats?.stop());
+    }
+    await first?.start();
+    this.#joinFlags = [`--join=${await this.token([], "replica")}`];
+    await Promise.all(others.map((replica) => replica.start()));
+    this.#joinFlags = [];
+  }
+
+  async kill(): Promise<void> {
+    await Promise.all([
+      ...this.replicas.map((replica) => replica.end("SIGKILL")),
+      this.#nats?.kill(),
+    ]);
+  }
+
+  async start(): Promise<void> {
+    await this.#nats?.start();
+    await Promise.all(this.replicas.map((replica) => replica.start()));
+  }
+
+  async isSettled(): Promise<boolean> {
+    const statuses = await Promise.all(
+      this.servers.map((server) => this.call((api) => api.admin.getStatus({}), server)),
+    );
+    return statuses.every(({ isSettled }) => isSettled);
+  }
+
+  async settled(): Promise<void> {
+    await waitUntil(`${this.name} is settled`, () => this.isSettled(), { intervalMs: 500 });
+  }
+
+  /** Runs a command as the operator. @returns its stdout @throws Error with its stderr */
+  weir(...args: string[]): Promise<string> {
+    return this.#command([...args, `--server=${this.servers}`]);
+  }
+
+  async apply(...resources: object[]): Promise<void> {
+    await this.weir("apply", "-f", this.#file(`${this.name}-resources`, resources));
+  }
+
+  /** Calls the API as the operator, which costs far less CPU time than a command. */
+  call<T>(
+    use: (api: ControlPlaneApi) => Promise<T>,
+    server = this.address(PORTS.grpc),
+  ): Promise<T> {
+    const api = connectApi(server, accessOf(this.operator));
+    return use(api).finally(() => api.close());
+  }
+
+  /** Creates a join token. It retries, because a replica that has just started may not have reached JetStream. */
+  async token(services: readonly string[], role = "service"): Promise<string> {
+    const names = services.map((name) => `default/${name}`);
+    const request = { role, names, bearer: false, uses: 5, ttlSeconds: 0, addresses: [] };
+    const create = () => this.call((api) => api.identity.createToken(request));
+    return (await waitUntil(`${this.name} creates a token`, create, { intervalMs: 250 })).token;
+  }
+
+  async newIdentity(service: string): Promise<SavedIdentity> {
+    const credential = joinCredentialOf({ join: await this.token([service]) });
+    if (credential === undefined) throw new Error("the join token is empty");
+    return joinWithNewKey(credential, { addresses: this.servers, clock, log: SILENT });
+  }
+
+  /** Prepares an agent or a gateway. It is `insecure` only so that the test process can reach its listeners. */
+  async member(
+    command: "agent" | "gateway",
+    id: string,
+    services: readonly string[],
+    settings: { readonly admin: string } & Record<string, unknown>,
+  ): Promise<SupervisedTestProgram> {
+    const config = this.#file(id, {
+      id,
+      controlPlane: this.servers,
+      join: await this.token(services),
+      stateDir: this.path(id),
+      insecure: true,
+      accessLog: "errors",
+      ...settings,
+    });
+    return this.#supervise(
+      id,
+      `${settings.admin}/${"instances" in settings ? "serving" : "ready"}`,
+      () => [command, "--config", config],
+    );
+  }
+
+  #supervise(name: string, page: string, args: () => string[]): SupervisedTestProgram {
+    const { stage, recorder } = this.environment;
+    const program = new SupervisedTestProgram(recorder, `http://${page}`, () =>
+      stage.weir(name, args(), this.#within),
+    );
+    stage.onClose(() => program.end("SIGKILL"));
+    return program;
+  }
+
+  #file(name: string, content: object): string {
+    const path = this.path(`${name}.yaml`);
+    writeFileSync(path, JSON.stringify(content, undefined, 2));
+    return path;
+  }
+
+  async #command(args: readonly string[]): Promise<string> {
+    const { exit, stdout, stderr } = await this.environment.stage.command(
+      [...args, `--identity=${this.path(`${this.name}-operator`)}`],
+      undefined,
+      this.#within,
+    );
+    if (exit !== 0)
+      throw new Error(
+        `weir ${args.slice(0, 3).join(" ")} in ${this.name} ended with ${exit}: ${stderr.trim()}`,
+      );
+    return stdout.trim();
+  }
+}
+
+/** @param ca the roots that verify the server */
+export function accessOf(
+  { key, certificates, trust }: SavedIdentity,
+  ca = trust.roots,
+): ChannelAccess {
+  const certificate = { ca, cert: certificates[0], key };
+  return replicaTlsAccess(() => certificate);
+}
+
+export async function joinRegions(
+  inviter: Region,
+  joiner: Region,
+  flagsOf: (own: RegionName, other: RegionName) => string[],
+): Promise<void> {
+  const token = await inviter.weir(
+    "region",
+    "invite",
+    joiner.name,
+    ...flagsOf(inviter.name, joiner.name),
+  );
+  await joiner.weir("region", "join", inviter.name, token, ...flagsOf(joiner.name, inviter.name));
+}
