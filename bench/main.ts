@@ -36,6 +36,7 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   propagate: async (options) => (await import("./propagate/propagate.ts")).propagate(options),
   proxy: async (options) => (await import("./proxy/proxy.ts")).proxy(options),
   "proxy-h2": async (options) => (await import("./proxy/h2.ts")).proxyHttp2(options),
+  regions: async (options) => (await import("./regions/regions.ts")).regions(options),
   registries: async (options) => (await import("./registries/registries.ts")).registries(options),
   register: async (options) => (await import("./register/register.ts")).register(options),
   routes: async (options) => (await import("./routes/routes.ts")).routes(options),
