@@ -113,7 +113,9 @@ export class UpdateBroadcaster {
   }
 
   subscribersOf(key: ServiceKey): Iterable<StreamSubscription> {
-    return this.#services.get(this.#discovery.find(key))?.subscribers ?? [];
+    const { imports } = this.#services;
+    const view = (imports?.covers(key) ? imports.published : this.#discovery).find(key);
+    return this.#services.get(view)?.subscribers ?? [];
   }
 
   subscribe(watcher: Watcher, key: ServiceKey, resume: ResumeToken | undefined): void {

@@ -1,5 +1,4 @@
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
-import { serviceOfResource } from "../../../shared/core/resource.ts";
 import { POLICY } from "../policies/policy-kind.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
 import type { StatusReports } from "../status/status-reports.ts";
@@ -20,6 +19,7 @@ export const regions = {
     const running = new Regions(parts);
     const { imports } = running;
     parts.watches.serveImports(imports);
+    parts.delivery.serveImports(imports);
     parts.delivery.follow(REGION, (key, spec) => running.configure(key, spec));
     parts.delivery.follow(POLICY, (key, spec) =>
       imports.published.setPolicyOverrides(
@@ -29,13 +29,8 @@ export const regions = {
     );
     return { regions: running, standIns: new FailoverStandIns({ ...parts, imports }) };
   },
-  open(parts: Pick<RegionsOptions, "resources"> & { regions: Regions }) {
-    const { published } = parts.regions.imports;
-    // Local resources, such as a Route, can configure an import by its local name.
-    const stop = parts.resources.store.watch((key) => {
-      published.refreshRecord(serviceOfResource(key));
-      published.commit();
-    });
-    return { api: undefined, stop, endStreams: () => parts.regions.endStreams() };
-  },
+  open: (parts: { regions: Regions }) => ({
+    api: undefined,
+    endStreams: () => parts.regions.endStreams(),
+  }),
 };

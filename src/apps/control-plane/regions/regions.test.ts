@@ -145,6 +145,11 @@ async function twoRegions(ofUs: RegionSpec = {}, ofEu: RegionSpec = {}) {
 
 const ids = (endpoints: readonly { id: string }[] = []) => endpoints.map(({ id }) => id);
 
+function acknowledgeAll({ session, frames }: TestAgent) {
+  const ack = { rejected: [], digestMismatch: false, held: false };
+  session.acknowledge(frames.map((frame) => ({ ...ack, nonce: { chunk: 0, ...updateIn(frame) } })));
+}
+
 describe("exports and imports", () => {
   it("shows an import only to agents that can fail over", async () => {
     const { us, eu, pass } = await twoRegions();
@@ -216,6 +221,20 @@ describe("exports and imports", () => {
     const { eu } = await twoRegions();
     await eu.write("Access", "orders--us", { allow: [] });
     expect(eu.plane.regions.status()[0]?.problems.join()).toContain("apply it in that region");
+  });
+
+  it("delivers a local resource to an import's agents, and waits for them", async () => {
+    const { eu } = await twoRegions();
+    const agent = eu.agent().watch("orders--us");
+    acknowledgeAll(agent);
+    const { revision } = await eu.write("Policy", "orders--us", { balancing: "random" });
+    const name = { kind: "Policy", namespace: "default", name: "orders--us" };
+    const now = { deadlineMs: 0, signal: new AbortController().signal };
+    const wait = () => eu.plane.access.resources.wait({ name: "", peer: "" }, name, revision, now);
+    expect(agent.defaults.at(-1)?.policy).toBe("random");
+    expect(await wait()).toMatchObject({ outcome: "deadline", agentCount: 1 });
+    acknowledgeAll(agent);
+    expect(await wait()).toMatchObject({ outcome: "safe" });
   });
 
   it("withdraws an export, and offers it again", async () => {
@@ -292,10 +311,7 @@ describe("the drain of a last instance", () => {
     agent.watch().watch(`orders--${region.other.name}`);
     const answer = () => {
       agent.inFlight(id, `r-${id}`, 0);
-      const ack = { rejected: [], digestMismatch: false, held: false };
-      agent.session.acknowledge(
-        agent.frames.map((frame) => ({ ...ack, nonce: { chunk: 0, ...updateIn(frame) } })),
-      );
+      acknowledgeAll(agent);
     };
     const { signal } = new AbortController();
     return { answer, result: region.plane.replica.drain(aLeaseKey(id), 2_000, signal) };

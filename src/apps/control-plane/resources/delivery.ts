@@ -17,6 +17,11 @@ import type { ResourceStore } from "./resource-store.ts";
 /** The number of resources whose last change is tracked. Any other resource is assumed to have just changed. */
 const MAX_REMEMBERED = 10_000;
 
+interface Imports {
+  readonly published: Discovery;
+  covers(key: ServiceKey): boolean;
+}
+
 type Listener = (service: ServiceKey, spec: unknown) => void;
 
 /** Delivers stored resources to this replica's subscribers of each kind, and to the agents of their service. */
@@ -30,6 +35,7 @@ export class ResourceDelivery {
   readonly #versions = new Map<ResourceKey, number>();
   /** The error message for each stored spec that fails this release's schema. */
   readonly #refused = new Map<ResourceKey, string>();
+  #imports: Imports | undefined;
 
   constructor(store: ResourceStore, kinds: readonly ResourceKind[], discovery: Discovery) {
     this.#store = store;
@@ -62,6 +68,11 @@ export class ResourceDelivery {
     }
   }
 
+  /** Lets local resources, such as a Route, configure another region's service under its local name. */
+  serveImports(imports: Imports): void {
+    this.#imports = imports;
+  }
+
   /** Returns the services that a resource configures. */
   servicesOf(key: ResourceKey): ServiceKey[] {
     const kind = this.#kindOf(key);
@@ -92,9 +103,13 @@ export class ResourceDelivery {
   }
 
   #pendingAt(service: ServiceKey, key: ResourceKey, spec: string | undefined): PendingAgent[] {
-    const view = this.#discovery.find(service);
+    const imported = this.#imports?.covers(service) ? this.#imports.published : undefined;
+    const view = (imported ?? this.#discovery).find(service);
     if (view?.exists !== true) return [];
-    const version = this.#versions.get(key) ?? this.#discovery.version;
+    // Imports count their own versions, and a resource changes only their record.
+    const version = imported
+      ? view.serviceVersion
+      : (this.#versions.get(key) ?? this.#discovery.version);
     const kind = this.#kindOf(key);
     // A Policy needs no agent capability, because it also reaches agents of release 0.1, as service defaults and
     // endpoint weights.
@@ -117,6 +132,8 @@ export class ResourceDelivery {
     if (kind.scope === "namespace")
       for (const service of this.servicesOf(key)) this.#discovery.refreshRecord(service);
     this.#discovery.commit();
+    this.#imports?.published.refreshRecord(serviceOfResource(key));
+    this.#imports?.published.commit();
     this.#versions.delete(key);
     this.#versions.set(key, this.#discovery.version);
     const [oldest = key] = this.#versions.keys();
