@@ -13,7 +13,15 @@ export interface OutputProbe {
 /** Omits `/findings`, which contacts the machine's default ports. `weir check` prints the same findings. */
 const SERVER_PAGES = [
   ...["/version", "/status", "/services", "/members", "/agents", "/events", "/alarms"],
-  ...["/traffic", "/trends", "/gateways", "/reported", "/prometheus/targets"],
+  ...[
+    "/traffic",
+    "/trends",
+    "/gateways",
+    "/reported",
+    "/regions",
+    "/imports",
+    "/prometheus/targets",
+  ],
   ...["/instances", "/endpoints", "/traffic", "/policy", "/routes", "/rules"].map(
     (path) => `${path}?service=orders`,
   ),
@@ -48,6 +56,7 @@ const COMMANDS: readonly (readonly string[])[] = [
   ["agents"],
   ["agents --all-replicas"],
   ["members"],
+  ["regions"],
   ["health"],
   ["health --agent AGENT"],
   ["check --agent AGENT --admin ADMIN --nats-monitor MONITOR"],
