@@ -20,14 +20,12 @@ export async function startRegion(name: string, ...options: Parameters<typeof st
     join: (other: string, token: string, spec: RegionSpec = {}, requestId = "") =>
       cluster.api().regions.joinRegion({ ...request(other, spec), token, requestId }),
     disconnect: (other: string) =>
-      cluster
-        .api()
-        .resources.deleteResource({
-          name: { kind: "Region", namespace: "default", name: other },
-          etag: "",
-          requestId: "",
-          validateOnly: false,
-        }),
+      cluster.api().resources.deleteResource({
+        name: { kind: "Region", namespace: "default", name: other },
+        etag: "",
+        requestId: "",
+        validateOnly: false,
+      }),
     /** The other regions that this region's members trust. */
     trusted: async () => (await cluster.api().identity.getAuthority({})).trust?.regions ?? [],
   };
