@@ -57,7 +57,7 @@ export class ChannelFailover {
     if (!upstream.imported && !(upstream.failover && isBehindAgent(load.endpoint))) return;
     endpoint.eject("it refused the stream");
     if (upstream.imported) return;
-    // gRPC repeats a refused call only once. The call stays local only if the other instances have outlasted this one.
+    // A refused call has only a few attempts. The call stays local only if the other instances have outlasted this one.
     // That requires a response since the previous refusal, because an instance without calls may have failed unnoticed.
     const hasProvenOthers =
       load.isUnproven &&

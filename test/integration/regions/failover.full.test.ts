@@ -3,6 +3,7 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
+import { ForeignDrain } from "../../../src/proxy/core/foreign-drain.ts";
 import { splitHostPort } from "../../../src/shared/core/host-port.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -75,12 +76,12 @@ async function startApplications(region: TestRegion, count: number) {
   };
 }
 
-async function twoRegions(mode: "strict" | "permissive") {
+async function twoRegions(mode: "strict" | "permissive", foreignCount = 1) {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
   const [us, eu] = await Promise.all([startRegion("us"), startRegion("eu", { mode })]);
   await joinRegions(us, eu, { export: SERVICES, failover: SERVICES });
-  await startApplications(us, 1);
-  return { eu, web: await joinedLibrary(eu, "web", ["web"]) };
+  const foreign = await startApplications(us, foreignCount);
+  return { eu, us: foreign, web: await joinedLibrary(eu, "web", ["web"]) };
 }
 
 test("HTTP, gRPC and TCP fail over and return, in the library and in an agent with workers", async () => {
@@ -138,4 +139,20 @@ test("a gRPC channel leaves a closed and a frozen instance, and connects again w
   frozen.close();
   await startEchoAt("eu", frozenPort);
   await waitUntil("local calls", async () => (await channel.tally(5))["eu"] === 5);
+}, 120_000);
+
+test("a gRPC call outlasts refusals in both regions, and fails as UNAVAILABLE if all instances refuse", async () => {
+  const { eu, us } = await twoRegions("strict", 3);
+  const local = await startApplications(eu, 1);
+  const channel = new EchoClient("weir://web/echo");
+  await waitUntil("local calls", async () => (await channel.say()) === "eu");
+  await local.crash();
+  // Two instances refuse the call, as they do in a drain that the caller has not heard of.
+  const admit = vi.spyOn(ForeignDrain.prototype, "admit");
+  onTestFinished(() => admit.mockRestore());
+  admit.mockReturnValueOnce(false).mockReturnValueOnce(false);
+  expect(await channel.say()).toBe("us");
+  expect(admit).toHaveBeenCalledTimes(3);
+  await us.crash();
+  expect(await channel.say()).toMatch(/^14: /);
 }, 120_000);

@@ -12,6 +12,7 @@ import {
   type RequestResult,
   SUCCESS_RESULT,
 } from "../../../../shared/core/request-outcome.ts";
+import { REFUSED_CODE } from "./refused-calls.ts";
 
 /** Records a call once, with the status that the application receives after gRPC's retries. */
 export class CallStatsFilter extends experimental.BaseFilter {
@@ -46,7 +47,8 @@ export class CallStatsFilter extends experimental.BaseFilter {
     return message;
   }
 
-  override receiveTrailers(status: StatusObject): StatusObject {
+  override receiveTrailers(last: StatusObject): StatusObject {
+    const status = last.code === REFUSED_CODE ? { ...last, code: Code.UNAVAILABLE } : last;
     const latencyMs = (this.#respondedAtMs ?? this.#service.nowMs()) - this.#beganAtMs;
     const ended = { request: this.request, endpointId: this.endpointId, latencyMs };
     this.#service.callEnded({ ...ended, result: this.#resultOf(status) }, this.route);

@@ -21,6 +21,7 @@ import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts"
 import { REFUSED_BY_HEADER } from "../../../../shared/core/request-outcome.ts";
 import { type CallListener, GrpcResponseBuffer } from "./mesh-answer.ts";
 import { RoutedCallAttempt } from "./mesh-rule.ts";
+import { REFUSED_CODE } from "./refused-calls.ts";
 
 type Subchannel = NonNullable<experimental.PickResult["subchannel"]>;
 type RealSubchannel = ReturnType<Subchannel["getRealSubchannel"]>;
@@ -176,9 +177,10 @@ export class MeshCall implements experimental.PickResult {
         this.#endWith(status.code, status.metadata);
         if (isCounted && status.metadata.get(REFUSED_BY_HEADER).length > 0)
           this.#endpoint.refusedByMesh();
-        if (status.rstCode === REFUSED_STREAM && this.#request !== undefined)
-          this.#service.streamRefused(this.#endpoint, this.#request);
-        listener.onReceiveStatus(status);
+        const refused = status.rstCode === REFUSED_STREAM ? this.#request : undefined;
+        if (refused !== undefined) this.#service.streamRefused(this.#endpoint, refused);
+        const isRetried = refused !== undefined && this.#endpoint.spansRegions;
+        listener.onReceiveStatus(isRetried ? { ...status, code: REFUSED_CODE } : status);
       },
     };
   }

@@ -4,6 +4,7 @@ import type { ChannelService } from "../../../../proxy/upstream/channel-balancin
 import type { RequestHandling } from "../../../../routing/core/service-rules.ts";
 import { CallStatsFilter } from "./counted-call.ts";
 import { MIN_RETRY_BACKOFF } from "./mesh-service-config.ts";
+import { REFUSED_CODE, withRefusalRetries } from "./refused-calls.ts";
 
 /** Limits the cache of method configurations. Real applications call fewer methods. */
 const MAX_METHODS = 1_000;
@@ -31,7 +32,7 @@ export function meshConfigSelector(
   const byPath = new Map<string, MethodConfig>();
   return {
     invoke(path, metadata) {
-      const own = byPath.get(path) ?? configOf(path, configs);
+      const own = byPath.get(path) ?? withRefusalRetries(configOf(path, configs));
       if (byPath.size < MAX_METHODS) byPath.set(path, own);
       const header = (name: string): string => metadata.get(name).join(", ");
       const route = service.route({ method: "POST", host, header }, path);
@@ -64,9 +65,9 @@ function withHandling(own: MethodConfig, { timeoutMs, retries }: RequestHandling
     config.timeout = { seconds: Math.floor(timeoutMs / 1_000), nanos: (timeoutMs % 1_000) * 1e6 };
   if (retries === undefined) return config;
   const { retryPolicy, hedgingPolicy: _, ...rest } = config;
-  const retryableStatusCodes =
-    retries.on?.map(grpcCodeOfHttpStatus) ?? retryPolicy?.retryableStatusCodes ?? [];
-  if (retries.attempts === 0 || retryableStatusCodes.length === 0) return rest;
+  const retryableStatusCodes = retries.on?.map(grpcCodeOfHttpStatus).concat(REFUSED_CODE) ??
+    retryPolicy?.retryableStatusCodes ?? [REFUSED_CODE];
+  if (retries.attempts === 0) return rest;
   const maxAttempts = retries.attempts + 1;
   return { ...rest, retryPolicy: { ...MIN_RETRY_BACKOFF, maxAttempts, retryableStatusCodes } };
 }
