@@ -95,14 +95,21 @@ export class MutualTlsAcceptor {
     socket.disableRenegotiation();
     const leaf = takeClientChain(socket);
     const peer = leaf && socket.authorized ? VerifiedPeer.of(leaf) : undefined;
-    if (peer === undefined) socket.destroy();
+    // A probe takes any answer as proof of trust, and a disconnected region with a shared root passes the handshake.
+    if (peer === undefined || !this.#trusts(peer)) socket.destroy();
     else void answerRenewal(socket, (bindings) => this.#renew(peer, bindings));
     return true;
   }
 
+  #trusts(peer: VerifiedPeer): boolean {
+    return (
+      peer.whyDistrusted(this.#identity.trust(), Date.now(), this.#regionOf(peer)) === undefined
+    );
+  }
+
   #renew(peer: VerifiedPeer, bindings: ReadonlySet<string>): string[] {
     const region = this.#regionOf(peer);
-    if (peer.whyDistrusted(this.#identity.trust(), Date.now(), region) !== undefined) return [];
+    if (!this.#trusts(peer)) return [];
     const renewed: string[] = [];
     for (const connection of this.#lifetimes.connections) {
       const binding =

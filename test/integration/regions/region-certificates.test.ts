@@ -145,6 +145,9 @@ test("a probe fails once the instance's region has disconnected the caller's reg
   const target = { address, port: place.port, tls, protocol: "tcp", key: "" } as const;
   const probe = () => prober(target, 10_000, new AbortController().signal);
   expect(await probe()).toMatchObject({ ok: true });
+  // The handshake still succeeds while another trust domain shares the caller's root.
+  identity.change({ regions: [{ ...trustOf("eu"), name: "sibling", trustDomain: "sibling" }] });
+  expect(await probe()).toMatchObject({ ok: false });
   identity.change({ regions: [] });
   expect(await probe()).toMatchObject({ ok: false });
 });
