@@ -25,9 +25,7 @@ import { statusReportToWire } from "../../shared/wire/status-report.ts";
 import { tapResponseToWire } from "../../telemetry/wire/tap.ts";
 import { trafficToWire } from "../../telemetry/wire/traffic.ts";
 import type { AgentHello, WatchListener, WatchSource, WatchStream } from "../watch-source.ts";
-
-/** The heartbeat interval if the server specifies none. Matches the server's default. */
-const DEFAULT_HEARTBEAT_MS = 10_000;
+import { welcomeFromWire } from "./watch-welcome.ts";
 
 /**
  * @param access the credentials; read for each stream, so that certificates and tokens can change
@@ -115,9 +113,9 @@ function receive(
 ): void {
   switch (message?.$case) {
     case "welcome": {
-      const { replicaId, epoch, heartbeatInterval, replicas } = message.value;
-      const heartbeatIntervalMs = durationToMs(heartbeatInterval) || DEFAULT_HEARTBEAT_MS;
-      listener.welcome({ replicaId, epoch: Number(epoch), heartbeatIntervalMs, replicas });
+      const welcome = translated(() => welcomeFromWire(message.value), stream);
+      if (welcome === undefined) return;
+      listener.welcome(welcome);
       listener.sharesStatus?.(message.value.sharesStatus === true);
       return;
     }
