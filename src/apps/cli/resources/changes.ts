@@ -20,6 +20,7 @@ import { type Column, formatTable, printable } from "../table.ts";
 import type { CommandExitStatus } from "../verdict.ts";
 import { type DesiredResource, MAX_FILES_MIB, parseResources } from "./documents.ts";
 import { ineffectiveProtectionWarnings } from "./idle-guards.ts";
+import { regionWarnings } from "./region-warnings.ts";
 
 const WAITS_AT_ONCE = 16;
 
@@ -113,6 +114,7 @@ export async function reportResourceChanges(
   const stored = changes.flatMap(({ resource }) => resource ?? []);
   const warnings = [
     ...(await ineffectiveProtectionWarnings(api, stored)),
+    ...(await regionWarnings(api, stored)),
     ...(await routeWarnings(context, api, options, stored)),
   ];
   for (const warning of isJson ? [] : warnings) terminal.say(`warning: ${printable(warning)}`);

@@ -136,7 +136,7 @@ async function idleInAccess(api: ControlPlaneApi, kind: string, spec: string): P
 }
 
 /** Ignores a failed lookup, such as a permission error, because the change itself is already stored. */
-function ignoreLookupError(error: unknown): [] | undefined {
+export function ignoreLookupError(error: unknown): [] | undefined {
   if (!(error instanceof MeshError)) throw error;
   return error.code === "SERVICE_NOT_FOUND" ? [] : undefined;
 }

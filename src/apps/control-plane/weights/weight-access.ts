@@ -3,6 +3,7 @@ import { parseBalancing } from "../../../balancing/core/balancing.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
+import { splitImportKey } from "../../../shared/core/regions.ts";
 import { MAX_WEIGHT } from "../../../shared/core/validate-instance.ts";
 import { checkMetadata } from "../../../shared/core/validate-metadata.ts";
 import { checkInstanceId } from "../../../shared/core/validate-names.ts";
@@ -42,6 +43,9 @@ export function weightAccess(
       const pinned = selected.filter((one) => baseWeight(one, stored).source === "instance");
       const warnings = [
         resources.warning,
+        weight !== undefined && !view?.exists && splitImportKey(key) !== undefined
+          ? `${key} is not a local service; set the weights of an import in the region that exports it`
+          : "",
         instanceId === "" && pinned.length > 0
           ? `${pinned.length} of these instances keep the weight that was set for their id, for example ${pinned[0]?.id}`
           : "",
