@@ -11,3 +11,18 @@ test("a member ignores a trust update that was requested before its revocation l
   expect(mergeTrust(learned, late, asked)).toBe(learned);
   expect(mergeTrust(learned, late, learned)).toEqual(late);
 });
+
+test("a replica that lacks a region's unstored changes does not undo them", () => {
+  const [first, second] = ["-----BEGIN 1\n", "-----BEGIN 2\n"];
+  const withRoots = (roots: string): MemberTrust => ({
+    ...trust(1, "r"),
+    regions: [{ name: "us", trustDomain: "d", roots, revoked: [] }],
+  });
+  const rotated = mergeTrust(withRoots(first), withRoots(second));
+  expect(rotated).toEqual(withRoots(first + second));
+  const ended = mergeTrust(rotated, withRoots(""));
+  expect(ended.regions).toEqual([]);
+  for (const known of [rotated, ended])
+    for (const stale of [withRoots(first), trust(1, "r")])
+      expect(mergeTrust(known, stale)).toBe(known);
+});

@@ -67,19 +67,26 @@ export function mergeTrust(former: MemberTrust, sent: MemberTrust, asked = forme
   // An earlier release saved this version without its regions.
   const addsRegions = sent.version === former.version && !former.regions && Boolean(sent.regions);
   if (sent.version <= former.version && !isReceipt && !addsRegions)
-    return sent.version === former.version ? withForeignRevocations(former, sent) : former;
+    return sent.version === former.version ? withUnstoredChanges(former, sent) : former;
+  const regions = sent.regions?.filter(({ roots }) => roots !== "");
   // Replicas of earlier releases send no receipt.
-  return { ...sent, receipt: sent.receipt || former.receipt };
+  return { ...sent, ...(regions && { regions }), receipt: sent.receipt || former.receipt };
 }
 
-/** A replica without a quorum cannot raise the version, but still passes on the revocations of other regions. */
-function withForeignRevocations(former: MemberTrust, sent: MemberTrust): MemberTrust {
-  const regions = former.regions?.map((one) => {
-    const known = new Set(one.revoked);
-    const added = trustOfRegion(sent, one.name)?.revoked.filter((name) => !known.has(name)) ?? [];
-    return added.length === 0 ? one : { ...one, revoked: [...one.revoked, ...added] };
+/**
+ * A replica without a quorum cannot raise the version, but still passes on the news of other regions. Such responses
+ * have no order, so roots and revocations only accumulate, and a region that was sent without roots stays removed.
+ */
+function withUnstoredChanges(former: MemberTrust, sent: MemberTrust): MemberTrust {
+  const regions = former.regions?.flatMap((one) => {
+    const news = trustOfRegion(sent, one.name) ?? one;
+    if (news.roots === "") return [];
+    const revoked = [...new Set([...one.revoked, ...news.revoked])];
+    const added = news.roots.split(/(?=-----BEGIN )/).filter((pem) => !one.roots.includes(pem));
+    if (added.length === 0 && revoked.length <= one.revoked.length) return one;
+    return { ...one, revoked, roots: one.roots + added.join("") };
   });
-  return regions?.some((one, i) => one !== former.regions?.[i]) ? { ...former, regions } : former;
+  return former.regions?.some((one, i) => one !== regions?.[i]) ? { ...former, regions } : former;
 }
 
 export interface RootCertificateLink {

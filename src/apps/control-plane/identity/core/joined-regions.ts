@@ -1,3 +1,8 @@
+import {
+  type ClusterTrust,
+  type RegionTrust,
+  trustOfRegion,
+} from "../../../../shared/core/trust.ts";
 import type { Authority, JoinedRegion } from "./authority.ts";
 import { MAX_CHARACTERS } from "./holders.ts";
 
@@ -26,4 +31,44 @@ export function trimRegions(authority: Authority): Authority {
     regions = regions.map((one) => (one === largest ? distrustRegion(one, "oversized") : one));
   }
   return { ...authority, regions };
+}
+
+/** The part of a region's trust data that a restore must not undo. It can only withdraw trust. */
+export type RegionRevocations = Pick<JoinedRegion, "id" | "state" | "version" | "revoked">;
+
+/** @returns `authority` itself if nothing is new */
+export function mergeRegionRevocations(
+  authority: Authority,
+  others: readonly RegionRevocations[] = [],
+): Authority {
+  const regions = authority.regions?.map((region) => {
+    const other = others.find(({ id }) => id === region.id);
+    return other === undefined ? region : withRevocations(region, other);
+  });
+  return regions?.some((one, i) => one !== authority.regions?.[i])
+    ? trimRegions({ ...authority, regions })
+    : authority;
+}
+
+function withRevocations(region: JoinedRegion, other: RegionRevocations): JoinedRegion {
+  if (region.state === "compromised") return region;
+  if (other.state === "compromised") return distrustRegion(region, "compromised");
+  if (region.state !== "joined" || other.version < region.version) return region;
+  // The statement of `other.version` must still count as new, because it also carries the roots.
+  const version = Math.max(region.version, other.version - 1);
+  if (other.state === "oversized" && other.version > region.version)
+    return distrustRegion({ ...region, version }, "oversized");
+  const revoked = [...new Set([...region.revoked, ...other.revoked])];
+  return revoked.length > region.revoked.length ? { ...region, version, revoked } : region;
+}
+
+/**
+ * Lists the trusted regions, plus an entry without roots for each region whose loss of trust is not stored yet. Omitting
+ * such a region would tell a member nothing, because replicas of earlier releases omit all regions.
+ */
+export function withWithdrawnRegions(trust: ClusterTrust, stored: Authority): RegionTrust[] {
+  const withdrawn = (stored.regions ?? [])
+    .filter(({ name, state }) => state === "joined" && !trustOfRegion(trust, name))
+    .map(({ name, trustDomain }) => ({ name, trustDomain, roots: "", revoked: [] }));
+  return [...(trust.regions ?? []), ...withdrawn];
 }

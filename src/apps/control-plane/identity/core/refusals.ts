@@ -5,6 +5,7 @@ import {
   regionDeletionName,
   withoutRegions,
 } from "./authority.ts";
+import { mergeRegionRevocations, type RegionRevocations } from "./joined-regions.ts";
 
 /** The maximum number of deleted tokens on record. Beyond it, the earliest to expire are dropped. */
 const MAX_DELETED = 200;
@@ -15,11 +16,18 @@ export interface RevocationState
   readonly deleted: readonly BlockedName[];
   /** When the cluster became strict, or 0 in permissive mode. */
   readonly strictSinceMs: number;
+  readonly regions?: readonly RegionRevocations[];
 }
 
 export function revocationStateOf(authority: Authority): RevocationState {
   const { id, trustVersion, generation, revoked, deleted = [], mode, recoveredAtMs } = authority;
   const strictSinceMs = mode === "strict" ? (authority.strictSinceMs ?? 0) : 0;
+  const regions = authority.regions?.map(({ id, state, version, revoked }) => ({
+    id,
+    state,
+    version,
+    revoked,
+  }));
   return {
     id,
     trustVersion,
@@ -28,6 +36,7 @@ export function revocationStateOf(authority: Authority): RevocationState {
     deleted,
     strictSinceMs,
     ...(recoveredAtMs && { recoveredAtMs }),
+    ...(regions && { regions }),
   };
 }
 
@@ -54,7 +63,7 @@ export function mergeRevocationState(authority: Authority, other: RevocationStat
     const known = new Set(own.map(({ name }) => name));
     return theirs.filter(({ name, untilMs }) => untilMs > overMs && !known.has(name));
   };
-  let next = authority;
+  let next = mergeRegionRevocations(authority, other.regions);
   const revoked = missing(applicableRevocations(authority, other), authority.revoked);
   if (revoked.length > 0) next = withLostRevocations(next, revoked);
   // When the deletion list is full, record a deletion only if the token exists again after a restore.

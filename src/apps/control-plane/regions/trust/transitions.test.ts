@@ -109,3 +109,21 @@ test("a member's receipt removes a disconnected region from a restored backup", 
   const receipt = revocationStateOf(withoutRegion(joined, "eu", Date.now()));
   expect(mergeRevocationState(joined, receipt).regions).toEqual([]);
 });
+
+test("a member's receipt restores a region's revocations and its compromise, but no expired revocation", () => {
+  const receipt = revocationStateOf(applied(joined, { version: 5, revoked: ["a"] }));
+  const restored = mergeRevocationState(joined, receipt);
+  expect(trustOf(restored).regions).toMatchObject([{ revoked: ["a"] }]);
+  expect(mergeRevocationState(restored, receipt)).toBe(restored);
+  expect(applied(restored, { version: 3 })).toBe(restored);
+  const expired = applied(restored, { version: 6 });
+  expect(trustOf(mergeRevocationState(expired, receipt)).regions).toMatchObject([{ revoked: [] }]);
+  const ended = revocationStateOf(applied(joined, { isCompromised: true }));
+  expect(trustOf(mergeRevocationState(joined, ended)).regions).toBeUndefined();
+});
+
+test("a restored region changes its relay, although its trust data is outdated", () => {
+  const later = applied(joined, { version: 2, revoked: ["a"], relay: "new:1", relayVersion: 2 });
+  const { regions } = trustOf(applied(later, { relay: "old:1", relayVersion: 3 }));
+  expect(regions).toMatchObject([{ revoked: ["a"], relay: "old:1" }]);
+});

@@ -64,8 +64,9 @@ export function withStatement(
   const { pin, publicKey, version, roots, revoked } = statement;
   // Replicas can differ at one version, while one of them has recovered revocations that are not stored yet.
   const isCurrent = version === region.version && revoked.length >= region.revoked.length;
-  if (pin === region.pin && version <= region.version && !isCurrent) return authority;
   const { relay, relayVersion } = statement.relayVersion > region.relayVersion ? statement : region;
+  if (pin === region.pin && version <= region.version && !isCurrent)
+    return withRegion(authority, { ...region, relay, relayVersion });
   const next = withRegion(authority, {
     ...region,
     state: "joined",
@@ -84,14 +85,13 @@ export function withStatement(
   };
 }
 
-/** Applies only a statement's revocations. Unlike new roots, they are safe to use before they are stored. */
-export function withRevocationsOf(
+/** Like `withStatement`, but never completes a join, which only a write can decide. */
+export function withUnstoredStatement(
   authority: Authority,
   region: JoinedRegion,
-  { version, revoked }: Statement,
+  statement: Statement,
 ): Authority {
-  if (region.state !== "joined") return authority;
-  return withStatement(authority, region, { ...region, version, revoked, isCompromised: false });
+  return region.state === "joined" ? withStatement(authority, region, statement) : authority;
 }
 
 /** Removes the trust data and the unused invitations of a region. */

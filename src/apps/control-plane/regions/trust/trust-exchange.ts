@@ -6,7 +6,7 @@ import { dialableAddresses } from "../region-kind.ts";
 import { linkIdOf, verifyCredential } from "./credential.ts";
 import type { RegionContacts } from "./region-contacts.ts";
 import { digestOf, signStatement, verifyStatement } from "./statement.ts";
-import { withRevocationsOf, withStatement } from "./transitions.ts";
+import { withStatement, withUnstoredStatement } from "./transitions.ts";
 import type { RegionTrustStore } from "./trust-store.ts";
 
 /** An exchange does not wait longer for the store, because revocations must cross in both directions without it. */
@@ -32,7 +32,11 @@ export class TrustExchange {
     const terms = {
       id,
       relay,
-      relayVersion: this.#store.specChangedAtMs(name),
+      // A replica with a quorum vouches for its relay as of now, because a restore brings back an older resource.
+      relayVersion: Math.max(
+        this.#store.specChangedAtMs(name),
+        this.#store.isWritable ? this.#clock.wallMs() : 0,
+      ),
       isCompromised: state === "compromised",
     };
     const isKnown =
@@ -68,7 +72,7 @@ export class TrustExchange {
     const cancel = this.#clock.after(STORE_PATIENCE_MS, () => patience.resolve(false));
     if (await Promise.race([this.#save(region, offer), patience.promise]).finally(cancel)) return;
     try {
-      this.#store.ca.shared.applyUnstored(changeBy(offer, region.id, withRevocationsOf));
+      this.#store.ca.shared.applyUnstored(changeBy(offer, region.id, withUnstoredStatement));
     } catch (error) {
       this.#contacts.failed(region.id, (error as Error).message);
     }

@@ -14,6 +14,7 @@ import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import { truncateText } from "../../../../../shared/core/text.ts";
 import type { Principal } from "../../../../../shared/listener/authorizer.ts";
 import type { Log } from "../../../../../shared/log/log.ts";
+import { withWithdrawnRegions } from "../../core/joined-regions.ts";
 import type { IdentityGuard } from "../../identity-guard.ts";
 import type { ClusterCa } from "../cluster-ca.ts";
 import { trustToWire } from "./identity-wire.ts";
@@ -79,7 +80,8 @@ export class MemberCallHandlers {
     ca.noteHolder(principal);
     await ca.trustWaits.newerThan(Number(knownVersion), holder, signal);
     const isNews = Number(knownVersion) < members.trust.version;
-    const trust = trustToWire(members.trust, isNews ? shared.receipt : "");
+    const regions = withWithdrawnRegions(members.trust, shared.signed.authority);
+    const trust = trustToWire({ ...members.trust, regions }, isNews ? shared.receipt : "");
     return { trust, replicas: [...ca.addresses] };
   }
 

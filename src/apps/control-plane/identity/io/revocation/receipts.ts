@@ -5,8 +5,8 @@ import type { UnlockedAuthority } from "../state/sealed-secrets.ts";
 
 const PURPOSE = "refusals";
 
-/** The size limit of a receipt: twice the size needed for full lists of revocations and deleted tokens. */
-const MAX_CHARACTERS = 160 * 1024;
+/** The size limit of a receipt: twice the size needed for full lists of revocations and deleted tokens, plus the regions. */
+const MAX_CHARACTERS = 256 * 1024;
 
 /** Returns the signed revocation list that members keep: the root's signature, a space, and JSON. */
 export function signRevocationList({ authority, secrets }: UnlockedAuthority): string {

@@ -130,7 +130,7 @@ export class SharedAuthority {
     if (refusals?.id === authority.id) this.#add(refusals);
   }
 
-  /** Applies a change that withdraws trust, although it cannot be stored yet. A newer stored state replaces it. */
+  /** Applies a change that cannot be stored yet. A newer stored state replaces all of it but the revocations. */
   applyUnstored(change: (authority: Authority) => Authority): void {
     const authority = change(this.#open.authority);
     if (authority === this.#open.authority) return;
