@@ -10,6 +10,7 @@ import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
 import type { EndpointUpdateResult } from "./apply-result.ts";
 import { isOlderContent, isOlderProcess, withoutOlderState } from "./older-state.ts";
 import { RetiredRegistrations } from "./retired-registrations.ts";
+import { storedBytesOf } from "./stored-bytes.ts";
 import type { EndpointsUpdate, RejectedEndpoint, ResumeToken } from "./update.ts";
 import { whyEndpointUnusable } from "./usable-endpoint.ts";
 
@@ -69,6 +70,14 @@ export class EndpointSet {
   /** The number of stored endpoints, including unusable ones. */
   get size(): number {
     return this.#slots.size;
+  }
+
+  /** Estimates the memory of the stored endpoints, including unusable ones. Takes linear time. */
+  measureBytes(): number {
+    let bytes = 0;
+    for (const { listed, content } of this.#slots.values())
+      bytes += Math.max(storedBytesOf(listed), storedBytesOf(content));
+    return bytes;
   }
 
   /** The number of endpoints that are retained, or left unchanged, only because the server is unsettled. */

@@ -15,12 +15,12 @@ function importOrders(exportSpec = '{"regions":[{"callers":["web"]}]}') {
     deleted: ignore,
     becameCurrent: ignore,
   });
-  const send = (count: number) => {
+  const send = (count: number, version = "v1") => {
     const view = new ServiceView(KEY, "default", "orders", 0);
     view.resources = [{ kind: "Export", spec: exportSpec, revision: 0 }];
     const place = {
       address: { kind: "ip", value: "10.0.0.1" },
-      ports: [{ port: 80 }],
+      ports: [{ name: "", port: 80 }],
       weight: 1,
       locality: NO_LOCALITY,
     };
@@ -31,7 +31,7 @@ function importOrders(exportSpec = '{"regions":[{"callers":["web"]}]}') {
           id: `i${i}`,
           registrationId: `r${i}`,
           hash: BigInt(i),
-          metadata: new Map([["version", "v1"]]),
+          metadata: new Map([["version", version]]),
         } as unknown as Endpoint,
         1,
       );
@@ -61,3 +61,11 @@ it.each(["{", "null", '{"regions":[{"callers":[1]}]}'])(
   "allows no caller if the export's record is %s",
   (spec) => expect(importOrders(spec).send(1)?.callers).toEqual([]),
 );
+
+it("limits the size of the instances, and does not count replaced ones", () => {
+  const { cache, send } = importOrders();
+  const label = "x".repeat(8_000);
+  expect(send(9_000, label)).toMatchObject({ set: { size: 0 }, isCurrent: false });
+  expect(cache.problems.join()).toContain("64 MiB");
+  for (let i = 0; i < 2; i++) expect(send(5_000, label)?.isCurrent).toBe(true);
+});

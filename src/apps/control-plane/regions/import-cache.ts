@@ -3,6 +3,7 @@ import type { WatchedService, WatchedServices } from "../../../client/endpoint-w
 import type { SavedService } from "../../../client/last-known-good.ts";
 import type { EndpointUpdateResult } from "../../../discovery/core/apply-result.ts";
 import { EndpointSet } from "../../../discovery/core/endpoint-set.ts";
+import { storedBytesOf } from "../../../discovery/core/stored-bytes.ts";
 import type { EndpointsUpdate, WatchUpdate } from "../../../discovery/core/update.ts";
 import { EMPTY_DIGEST } from "../../../shared/core/digest.ts";
 import type { EndpointRemoval } from "../../../shared/core/endpoint.ts";
@@ -24,6 +25,9 @@ const MAX_SERVICES = 5_000;
 /** A region may use as much of a replica's memory as one local identity. */
 const MAX_INSTANCES = DEFAULT_QUOTAS.instances;
 
+/** Allows about 3 KiB for each of `MAX_INSTANCES`. */
+const MAX_MIB = 64;
+
 /** A watch of all services does not mark the end of the list, but a later subscription is answered after the list. */
 export const END_OF_LIST = serviceKey("weir", "end-of-exports");
 
@@ -40,6 +44,10 @@ export interface ForeignService extends WatchedService {
   isCurrent: boolean;
   /** The service's part of the instance quota, including an incomplete snapshot. */
   count: number;
+  /** An upper bound on the size of the stored endpoints. It grows with each update, until the set is measured again. */
+  bytes: number;
+  /** The size of an incomplete snapshot. */
+  collectedBytes: number;
   isOverQuota: boolean;
 }
 
@@ -58,6 +66,7 @@ export class ImportCache implements WatchedServices {
   readonly #services = new Map<ServiceKey, ForeignService>();
   readonly #listener: ImportCacheListener;
   #count = 0;
+  #bytes = 0;
   #hasSkippedServices = false;
 
   constructor(listener: ImportCacheListener) {
@@ -73,7 +82,7 @@ export class ImportCache implements WatchedServices {
         : []),
       ...frozen.map(
         ({ key }) =>
-          `${key} is not updated, because the region exports more than the limit of ${MAX_INSTANCES} instances; ${remedy}`,
+          `${key} is not updated, because the region exports more than the limit of ${MAX_INSTANCES} instances or ${MAX_MIB} MiB; ${remedy}`,
       ),
     ];
   }
@@ -114,6 +123,7 @@ export class ImportCache implements WatchedServices {
       if (service === undefined) continue;
       service.set.restore(one.endpoints.map(withSharedParts), one.resume);
       this.#recount(service, one.endpoints.length);
+      this.#resize(service, service.set.measureBytes(), 0);
     }
   }
 
@@ -136,7 +146,15 @@ export class ImportCache implements WatchedServices {
       return undefined;
     }
     const service = Object.assign(
-      known ?? { key, set: new EndpointSet(), isCurrent: false, count: 0, isOverQuota: false },
+      known ?? {
+        key,
+        set: new EndpointSet(),
+        isCurrent: false,
+        count: 0,
+        bytes: 0,
+        collectedBytes: 0,
+        isOverQuota: false,
+      },
       { defaults: defaultsOf(record), callers: callersOf(record) },
     );
     this.#services.set(key, service);
@@ -154,11 +172,12 @@ export class ImportCache implements WatchedServices {
     const collected = (update.chunk > 0 ? service.count : 0) + update.upserts.length;
     this.#recount(service, result.outcome === "collected" ? collected : service.set.size);
     service.isCurrent = false;
-    if (this.#count > MAX_INSTANCES) {
+    if (!this.#fitsBytes(service, update, result) || this.#count > MAX_INSTANCES) {
       service.set = new EndpointSet();
       service.set.restore(former, undefined);
       service.isOverQuota = true;
       this.#recount(service, former.length);
+      this.#resize(service, service.set.measureBytes(), 0);
       // The watch then subscribes again once a minute.
       return { ...result, outcome: "out-of-step" };
     }
@@ -166,11 +185,38 @@ export class ImportCache implements WatchedServices {
     service.isOverQuota = false;
     service.isCurrent = update.settled;
     if (update.kind === "absent" && !update.exists && update.settled) {
+      this.#resize(service, 0, 0);
       this.#services.delete(service.key);
       this.#listener.deleted(service.key);
     } else if (result.changed) this.#listener.endpointsChanged(service, update.removals);
     if (update.settled && !wasCurrent) this.#listener.becameCurrent();
     return result;
+  }
+
+  /** Accounts for an update. Measures the sets only at the limit, because that is too slow for every change. */
+  #fitsBytes(
+    service: ForeignService,
+    update: EndpointsUpdate,
+    { outcome }: EndpointUpdateResult,
+  ): boolean {
+    const added = [...update.upserts, ...update.removals].reduce(
+      (sum, one) => sum + storedBytesOf(one),
+      update.chunk > 0 ? service.collectedBytes : 0,
+    );
+    if (outcome === "collected") this.#resize(service, service.bytes, added);
+    else if (outcome === "applied") this.#resize(service, service.bytes + added, 0);
+    const fits = (): boolean => this.#bytes <= MAX_MIB * 2 ** 20;
+    if (fits()) return true;
+    for (const one of this.#services.values())
+      this.#resize(one, one.set.measureBytes(), one.collectedBytes);
+    return fits();
+  }
+
+  #resize(service: ForeignService, bytes: number, collectedBytes: number): void {
+    // A snapshot replaces the stored endpoints, so only the larger of the two counts.
+    this.#bytes +=
+      Math.max(bytes, collectedBytes) - Math.max(service.bytes, service.collectedBytes);
+    Object.assign(service, { bytes, collectedBytes });
   }
 
   #recount(service: ForeignService, count: number): void {
