@@ -123,7 +123,8 @@ export class ForeignAdmission {
         listed?.state === "draining"
           ? drainSituation(set.endpoints(), readRegionRecord(resources, "Failover") !== undefined)
           : undefined;
-      this.#drain.observe(situation, clock.nowMs());
+      const isExported = resources?.some(({ kind }) => kind === "Export") === true;
+      this.#drain.observe(situation && { ...situation, isExported }, clock.nowMs());
       if (former !== undefined && !isSame && this.#holdsDrain) report(this.#entry.key, former);
     } else if (former !== undefined && (listed === undefined || former.state === "draining")) {
       // An agent that was superseded without a drain keeps serving, because it may share its port with its successor.

@@ -19,7 +19,7 @@ function serves(drain: ForeignDrain, nowMs: number): boolean {
 }
 
 test.each([REPLACED, LAST_WITH_FAILOVER])(
-  "without connections, a drain does not wait: %o",
+  "without an export or connections, a drain does not wait: %o",
   (situation) => {
     const drain = aDrain(situation, 0);
     expect(drain.inFlight(0)).toBe(0);
@@ -63,4 +63,10 @@ test("a last instance that cannot be safe serves until 2 s after its replacement
   drain.observe(REPLACED, 61_000);
   expect([61_500, 62_999, 63_000].map((ms) => serves(drain, ms))).toEqual([true, true, false]);
   expect(drain.inFlight(63_000)).toBe(0);
+});
+
+test("an exported instance admits a caller that connects before it has heard of the drain", () => {
+  const drain = aDrain({ ...REPLACED, isExported: true }, 0);
+  expect([drain.inFlight(0), serves(drain, 200)]).toEqual([1, true]);
+  expect([drain.inFlight(2_000), serves(drain, 2_000)]).toEqual([0, false]);
 });

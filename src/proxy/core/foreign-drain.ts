@@ -11,6 +11,8 @@ export interface DrainSituation {
   readonly isLast: boolean;
   /** Whether the control plane may report `SAFE` as soon as nothing is in flight. */
   readonly canBeSafe: boolean;
+  /** Whether a region may call the service, so that a first connection can be on its way. */
+  readonly isExported?: boolean;
 }
 
 /** @param endpoints all endpoints of the service, including the draining one */
@@ -81,7 +83,9 @@ export class ForeignDrain {
   /** The time until which further requests are expected. `inFlight` may drop to 0 then. */
   get waitsUntilMs(): number {
     if (this.#situation === undefined || this.#isClosed) return NEVER;
-    const forConnected = this.connections > 0 ? this.#noticeEndsAtMs : NEVER;
+    // A caller cannot repeat a refused request with a large body, so even a caller that is still connecting gets notice.
+    const hasCallers = this.connections > 0 || this.#situation.isExported;
+    const forConnected = hasCallers ? this.#noticeEndsAtMs : NEVER;
     // Callers without an alternative count even between two connections.
     const forRecent = this.#wasLast ? this.#admittedAtMs + NOTICE_MS : NEVER;
     const untilMs = Math.max(forConnected, forRecent);
