@@ -78,19 +78,17 @@ test("revocations cross in both directions, although only the importing site dia
   expect(await specsAt(us)).toEqual([SHARED]);
 });
 
-test("a revocation reaches the members of a region that cannot store it", async () => {
+test("revocations, new roots and a compromise reach the members of a region that cannot store them", async () => {
   const [us, eu] = await startPair();
   onTestFinished(followTrust(eu.operator, systemClock));
   onTestFinished(() => void vi.restoreAllMocks());
   await joinRegions(us, eu, SHARED);
   await waitUntil(() => expect(eu.operator.trust().regions).toHaveLength(1));
   const { update } = Resources.prototype;
-  const failure = vi.spyOn(Resources.prototype, "update").mockImplementation(function (
-    this: Resources,
-    ...args
-  ) {
+  let hasQuorum = false;
+  vi.spyOn(Resources.prototype, "update").mockImplementation(function (this: Resources, ...args) {
     const isEu = this.store.history.list().some(({ key }) => key.endsWith("/us"));
-    return isEu
+    return isEu && !hasQuorum
       ? Promise.reject(new MeshError("STORAGE_FAILED", "no quorum"))
       : update.apply(this, args);
   });
@@ -99,10 +97,17 @@ test("a revocation reaches the members of a region that cannot store it", async 
   await waitUntil(() =>
     expect(eu.operator.trust()).toMatchObject({ version, regions: [{ revoked }] }),
   );
-  failure.mockRestore();
+  await rotate(us, "root");
+  await waitUntil(() =>
+    expect(eu.operator.trust().regions?.[0]?.roots.match(/BEGIN/g)).toHaveLength(2),
+  );
+  hasQuorum = true;
   await revokeOne(eu);
   await waitUntil(() => expect(eu.operator.trust().version).toBeGreaterThan(version));
   expect(eu.operator.trust().regions).toMatchObject([{ revoked }]);
+  hasQuorum = false;
+  await rotate(us, "compromised");
+  await waitUntil(() => expect(eu.operator.trust().regions).toEqual([]));
 });
 
 test("trust catches up through five rotations on both sides of a partition [full]", async () => {

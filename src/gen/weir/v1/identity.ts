@@ -62,7 +62,10 @@ export interface MeshTrust {
    * can recover newer revocations.
    */
   receipt: string;
-  /** The other regions that have joined. Their roots never authenticate a member of this cluster. */
+  /**
+   * The other regions that have joined. Their roots never authenticate a member of this cluster. While the cluster
+   * cannot store changes, this field can change without a new version.
+   */
   regions: ForeignTrust[];
 }
 
@@ -72,7 +75,7 @@ export interface ForeignTrust {
   name: string;
   /** The host part of the region's SPIFFE IDs. */
   trustDomain: string;
-  /** The region's trusted root certificates. */
+  /** The region's trusted root certificates, as PEM. Empty if the region is no longer trusted. */
   roots: string;
   /** The IDs of the region's revoked certificate holders and tokens. */
   revoked: string[];
