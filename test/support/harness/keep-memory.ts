@@ -5,3 +5,7 @@
 export function releaseStartMemory(): void {}
 
 export function limitHeapGrowth(): void {}
+
+export function limitYoungGeneration(): () => void {
+  return () => {};
+}
