@@ -131,6 +131,14 @@ export class Region {
     await waitUntil(`${this.name} is settled`, () => this.isSettled(), { intervalMs: 500 });
   }
 
+  /** Waits until a member has caught up with the operator's certificate. `weir ca rotate --finish` voids older ones. */
+  async renewed(id: string): Promise<void> {
+    const { generation } = this.operator;
+    const isRenewed = (): boolean =>
+      (readIdentity(this.path(id, "identity"))?.generation ?? 0) >= generation;
+    await waitUntil(`${id} has renewed its certificate`, isRenewed, { intervalMs: 250 });
+  }
+
   /** Runs a command as the operator. @returns its stdout @throws Error with its stderr */
   weir(...args: string[]): Promise<string> {
     return this.#command([...args, `--server=${this.servers}`]);

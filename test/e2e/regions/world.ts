@@ -105,7 +105,11 @@ export class World {
     endFailures();
     return async () => {
       await Promise.all(
-        callers.map((caller) => caller.start().then(() => this.load.paused.delete(caller))),
+        callers.map(async (caller) => {
+          await caller.start();
+          await caller.region.renewed(caller.name);
+          this.load.paused.delete(caller);
+        }),
       );
     };
   }

@@ -126,8 +126,8 @@ export async function loseRegion(world: World, name: RegionName, forMs: number):
   await rotateRepeatedly(world, region);
   await region.apply({ kind: "Policy", name: "vault", spec: { minInstances: 1 } });
   await Promise.all(programs.map((one) => one.start()));
-  // Without its own files, the agent can get the imports only from the files of the restarted replicas.
-  await rm(region.path(`${name}-agent`), { recursive: true });
+  // Without its own file, the agent can get the imports only from the files of the restarted replicas.
+  await rm(region.path(`${name}-agent`, "last-known-good"));
   await startCallers();
   await observer.expectWithin(
     "independence/isolated-start",

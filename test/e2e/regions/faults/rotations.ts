@@ -24,11 +24,11 @@ export async function rotateConnected(world: World, names: readonly RegionName[]
   const certificates = () =>
     members.map(({ name, region }) => readIdentity(region.path(name, "identity"))?.certificates[0]);
   const before = certificates();
-  for (const name of names) {
+  const rotations = names.map((name) => {
     observer.fault("rotation", `CA rotation in ${name}`);
-    await world.regions[name].weir("ca", "rotate");
-  }
-  await Promise.all(open);
+    return world.regions[name].weir("ca", "rotate");
+  });
+  await Promise.all([...rotations, ...open]);
   await observer.expectWithin("rotation/connected", PATIENCE_MS, "all members have renewed", () => {
     const now = certificates();
     return members.filter((_, i) => now[i] === before[i]).map(({ name }) => name);
