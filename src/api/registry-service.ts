@@ -152,6 +152,8 @@ export interface RegistryService {
   /** Returns `undefined` if this replica does not know the registration. */
   find(caller: Principal, lease: LeaseKey): InstanceRecord | undefined;
   resolve(caller: Principal, service: ServiceKey): ServiceState;
+  /** Like `resolve`, but also finds imports. Only for diagnostics, because most clients cannot call an import. */
+  resolveCallable(caller: Principal, service: ServiceKey): ServiceState;
   /** Returns a catalog that includes every change acknowledged before this call. */
   catalog(caller: Principal, namespace: string): ServiceCatalog;
   /**

@@ -17,6 +17,8 @@ export interface ServiceExplanation {
   readonly picks: number;
   /** Explains how weights adapt to load, or why they do not; `""` without `weights: auto`. Only replicas set it. */
   readonly weights?: string;
+  /** The imports to which the service can fail over, if any. The probabilities apply to requests that stay local. */
+  readonly failoverTargets?: readonly string[] | undefined;
   /** Ordered by id. */
   readonly endpoints: readonly EndpointExplanation[];
 }

@@ -113,7 +113,7 @@ export function discoveryHandlers(
     }),
     explain: unaryHandler((request, { principal }) => {
       const { namespace, service } = serviceNameFromWire(request);
-      const state = registry.resolve(principal, serviceKey(namespace, service));
+      const state = registry.resolveCallable(principal, serviceKey(namespace, service));
       return encodeExplainResponse(state, request.key, registry);
     }),
   };

@@ -5,6 +5,7 @@ import {
   ExplainedEndpoint as ExplainedMessage,
   ExplainResponse,
 } from "../../gen/weir/v1/discovery.ts";
+import { readRegionRecord } from "../../shared/core/regions.ts";
 import type { ExplainedWeight } from "../../shared/core/weight-source.ts";
 import { endpointToWire } from "../../shared/wire/endpoint.ts";
 import type { RegistryService, ServiceState } from "../registry-service.ts";
@@ -28,6 +29,8 @@ export async function encodeExplainResponse(
   await setImmediate();
   const { balancing, endpoints, picks } = explainNewAgent(all, wanted, key || undefined);
   const { policy, session = "", hashOn = policy === "source_hash" ? "ip" : "" } = balancing;
+  const isTcp = view.defaults?.protocol === "tcp";
+  const { targets = [] } = readRegionRecord(view.resources, "Failover") ?? {};
   const head = ExplainResponse.encode({
     policy,
     session,
@@ -36,6 +39,7 @@ export async function encodeExplainResponse(
     replicaId: registry.replicaId,
     settled: isComplete,
     endpoints: [],
+    failoverTargets: targets.flatMap(({ service, skipsTcp }) => (skipsTcp && isTcp ? [] : service)),
     weights: registry.describeWeights(view.key),
   });
   return encodeLongResponse(head.finish(), ENDPOINTS, endpoints, (one) =>

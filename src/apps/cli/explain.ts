@@ -43,6 +43,7 @@ const PAGE: z.ZodType<ServiceExplanation> = z.object({
     problem: z.string(),
   }),
   picks: z.number(),
+  failoverTargets: z.array(z.string()).optional(),
   endpoints: z.array(
     z.object({
       id: z.string(),
@@ -148,7 +149,7 @@ function explanationOf(
   service: string,
   response: ApiResponse<"discovery", "explain">,
 ): ServiceExplanation {
-  const { policy, picks, weights, replicaId } = response;
+  const { policy, picks, weights, replicaId, failoverTargets } = response;
   const problem = response.settled ? "" : "it may still lack instances: it has not settled yet";
   return {
     service,
@@ -158,6 +159,7 @@ function explanationOf(
     list: { source: "replica", replicaId, ageMs: null, problem },
     picks,
     weights,
+    ...(failoverTargets.length > 0 && { failoverTargets }),
     endpoints: response.endpoints.map(({ endpoint, reason, why, ...explained }) => ({
       id: endpoint.id,
       address: formatAddress(endpoint.address, endpoint.ports[0]?.port ?? 0),

@@ -38,7 +38,16 @@ export function explanationTable({ endpoints }: ServiceExplanation, hasColours: 
 }
 
 export function explanationNotes(
-  { service, policy, hashOn, session, list, endpoints, weights }: ServiceExplanation,
+  {
+    service,
+    policy,
+    hashOn,
+    session,
+    list,
+    endpoints,
+    weights,
+    failoverTargets,
+  }: ServiceExplanation,
   { client, agent }: { readonly client?: string; readonly agent?: string },
 ): string[] {
   const by = hashOn === null ? policy : `${policy} of ${hashedText(hashOn)}`;
@@ -49,6 +58,10 @@ export function explanationNotes(
       ? "this is what an agent with default settings does before its first request; --agent HOST:PORT asks a running one"
       : `requests in flight and times to the first byte: measured by the agent at ${agent}; reports: by the endpoints themselves`,
   ];
+  if (failoverTargets !== undefined)
+    notes.unshift(
+      `with too few usable local instances, requests fail over to ${failoverTargets.join(", then ")}; NEXT covers only the requests that stay local`,
+    );
   if (weights) notes.push(weights);
   if (client !== undefined) {
     const picked = endpoints.find(({ probability }) => probability === 1);

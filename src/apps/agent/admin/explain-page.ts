@@ -13,6 +13,7 @@ import type { UpstreamService } from "../../../proxy/upstream/upstream-service.t
 import { explainForbidden } from "../../../proxy/upstream/why-empty.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { formatAddress } from "../../../shared/core/instance.ts";
+import { importKey } from "../../../shared/core/regions.ts";
 import { invalidArgument } from "../../../shared/core/violations.ts";
 
 /**
@@ -35,6 +36,10 @@ export function explainPage(
   );
   const isBypassed =
     (upstream.fallback?.().length ?? 0) > 0 && !endpoints.some(({ load }) => isUsable(load));
+  const isTcp = endpoints.some(({ load }) => load.endpoint.ports[0]?.protocol === "tcp");
+  const failoverTargets = (upstream.failover?.allowed(isTcp ? "tcp" : "http") ?? []).flatMap(
+    ({ imported }) => (imported && importKey(imported.service, imported.region)) ?? [],
+  );
   return {
     service: entry.key,
     policy,
@@ -42,6 +47,7 @@ export function explainPage(
     session,
     list: sourceOf(entry, watch, nowMs),
     picks,
+    ...(failoverTargets.length > 0 && { failoverTargets }),
     endpoints: endpoints.map((one) => endpointView(isBypassed ? bypassed(one) : one, nowMs)),
   };
 }

@@ -50,7 +50,7 @@ export interface AccessOptions {
 export function createGuardedServices(guard: Guard, options: AccessOptions): GuardedServices {
   return {
     guard,
-    registry: new RegistryAccess(guard, options.replica, options.discovery, options.weights),
+    registry: new RegistryAccess(guard, options.replica, options.discovery, options),
     watches: new WatchAccess(guard, options),
     resources: guardResources(guard, options.resources, options.drains),
     admin: new AdminAccess(guard, options.admin),

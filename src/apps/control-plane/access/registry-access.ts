@@ -24,6 +24,7 @@ import type { RegistrationWarning } from "../../../shared/core/registration-warn
 import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { ExplainedWeight } from "../../../shared/core/weight-source.ts";
 import type { PermissionVerb, Principal } from "../../../shared/listener/authorizer.ts";
+import type { Imports } from "../regions/imports.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { ServiceWeights } from "../weights/weights.ts";
@@ -41,13 +42,15 @@ export class RegistryAccess implements RegistryService {
   readonly #changes: ServiceLongPolls;
   #log: ChangeLog | undefined;
   readonly #weights: ServiceWeights;
+  readonly #imports: Imports;
 
   constructor(
     guard: Guard,
     replica: RegistryReplica,
     discovery: Discovery,
-    weights: ServiceWeights,
+    { weights, regions }: { weights: ServiceWeights; regions: { imports: Imports } },
   ) {
+    this.#imports = regions.imports;
     this.#weights = weights;
     this.replicaId = replica.replicaId;
     this.#guard = guard;
@@ -118,6 +121,7 @@ export class RegistryAccess implements RegistryService {
 
   async deregister(caller: Principal, lease: LeaseKey): Promise<string> {
     this.#guard.allowInstance(caller, "deregister", lease);
+    this.#guard.checkNotImported(lease.service);
     const find = (): InstanceRecord | undefined => this.#replica.registry.find(lease);
     if (lease.registrationId === "" && (find() !== undefined || !this.#replica.mayLack))
       this.deregisterOnArrival(caller, `${lease.service}/${lease.instanceId}`, find);
@@ -141,6 +145,7 @@ export class RegistryAccess implements RegistryService {
 
   async evict(caller: Principal, lease: LeaseKey): Promise<string> {
     this.#guard.allow(caller, "admin", lease.service, `evict ${lease.instanceId}`);
+    this.#guard.checkNotImported(lease.service);
     return this.#replica.evict(lease);
   }
 
@@ -151,6 +156,7 @@ export class RegistryAccess implements RegistryService {
     signal: AbortSignal,
   ): Promise<DrainResult> {
     this.#guard.allowInstance(caller, "drain", lease);
+    this.#guard.checkNotImported(lease.service);
     if (deadlineMs < 0 || deadlineMs > MAX_DRAIN_MS) {
       const description = `must be 0 s..${MAX_DRAIN_MS / 1_000} s`;
       throw invalidArgument([{ field: "deadline", description }]);
@@ -160,6 +166,7 @@ export class RegistryAccess implements RegistryService {
 
   async undrain(caller: Principal, lease: LeaseKey): Promise<number> {
     this.#guard.allowInstance(caller, "drain", lease, "undrain");
+    this.#guard.checkNotImported(lease.service);
     return this.#replica.undrain(lease);
   }
 
@@ -193,6 +200,13 @@ export class RegistryAccess implements RegistryService {
   resolve(caller: Principal, service: ServiceKey): ServiceState {
     this.#guard.allow(caller, "watch", service);
     return this.#stateOf(service);
+  }
+
+  resolveCallable(caller: Principal, service: ServiceKey): ServiceState {
+    const view = this.#imports.find(service);
+    if (view === undefined) return this.resolve(caller, service);
+    this.#guard.allow(caller, "watch", service);
+    return { view, epoch: this.#discovery.epoch, isComplete: this.#imports.isCurrent(service) };
   }
 
   catalog(caller: Principal, namespace: string): ServiceCatalog {

@@ -54,6 +54,12 @@ export class Imports implements ImportedServices {
     return (this.covers(key) ? this.published : this.#options.discovery).find(key);
   }
 
+  /** Returns the import that agents call under this name, if the region exports the service. */
+  find(key: ServiceKey): ServiceView | undefined {
+    const view = this.covers(key) ? this.published.find(key) : undefined;
+    return view?.exists ? view : undefined;
+  }
+
   isImportName(key: ServiceKey): boolean {
     return isImporting(this.#regions.get(splitImportKey(key)?.region ?? ""));
   }

@@ -57,7 +57,7 @@ const schema = z.strictObject({
     .optional()
     .meta({
       description:
-        "The addresses of the region's control plane or relay. Default: the addresses that the region announces. With an empty list, nothing is imported.",
+        "The addresses of the region's control plane or relay. Default: the stored addresses, or else those that the region announces. With an empty list, nothing is imported.",
     }),
   relay: regionAddress.optional().meta({
     description:
@@ -75,6 +75,8 @@ export const REGION: ResourceKind<RegionSpec> = {
   needsIdentityPermission: true,
   affectsAllServices: true,
   maxCount: MAX_REGIONS,
+  // Losing the addresses would discard the imports, and cut the link over which the region announces them.
+  inherit: (spec, { addresses }) => (addresses?.length ? { addresses, ...spec } : spec),
   whyInvalidName({ namespace, name }) {
     if (namespace !== DEFAULT_NAMESPACE)
       return "a Region applies to the whole cluster; leave out the namespace";

@@ -54,7 +54,10 @@ export function regionStatusOf(
     .filter(({ key, exists }) => exists && splitImportKey(key)?.region === name);
   const hidden = imported
     .filter(({ key }) => !imports.covers(key))
-    .map(({ key }) => `a local service named ${key} hides the import; rename that service`);
+    .map(
+      ({ key }) =>
+        `a local service named ${key} hides the import; rename that service, whose name becomes free after --retention (1h by default)`,
+    );
   const ignored = imported.flatMap(({ key }) =>
     EXPORTER_KINDS.filter((kind) => imports.covers(key) && hasResource(kind, key)).map(
       (kind) =>

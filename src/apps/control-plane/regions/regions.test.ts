@@ -7,8 +7,10 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
+import { encodeExplainResponse } from "../../../api/grpc/explanation.ts";
 import type { SavedAgentSnapshot } from "../../../client/last-known-good.ts";
 import type { WatchSource } from "../../../client/watch-source.ts";
+import { ExplainResponse } from "../../../gen/weir/v1/discovery.ts";
 import type { RegistrationId, ServiceKey } from "../../../shared/core/names.ts";
 import { readRegionRecord } from "../../../shared/core/regions.ts";
 import { resourceKey } from "../../../shared/core/resource.ts";
@@ -267,6 +269,45 @@ describe("exports and imports", () => {
     await pass();
     expect(agent.updates.at(-1)).toMatchObject({ kind: "snapshot", upserts: [{ id: "e1" }] });
     expect(eu.plane.regions.status()[0]?.problems.join()).toContain("hides the import");
+  });
+
+  it("can be explained, but neither changed nor hidden by a new registration", async () => {
+    const { registry } = (await twoRegions()).eu.plane.access;
+    const caller = { name: "ann", peer: "" };
+    const lease = { ...aLeaseKey("u1"), service: IMPORT };
+    const changes = [
+      async () => registry.register(caller, () => aRegisterInput({ service: "orders--us" })),
+      () => registry.drain(caller, lease, 0, new AbortController().signal),
+      () => registry.undrain(caller, lease),
+      () => registry.evict(caller, lease),
+      () => registry.deregister(caller, lease),
+    ];
+    for (const change of changes) await expect(change()).rejects.toThrow("read-only import");
+    const explain = async (key: ServiceKey) =>
+      ExplainResponse.decode(
+        await encodeExplainResponse(registry.resolveCallable(caller, key), "", registry),
+      );
+    expect((await explain(IMPORT)).endpoints).toMatchObject([{ endpoint: { id: "u1" } }]);
+    expect((await explain(ORDERS)).failoverTargets).toEqual([IMPORT]);
+    expect(() => registry.resolve(caller, IMPORT)).toThrow("no instance is registered");
+  });
+
+  it("survives a Region that omits the addresses, but not an empty list", async () => {
+    const { eu, pass } = await twoRegions();
+    const { resources } = eu.plane;
+    const request = { isValidateOnly: false, requestId: "", changedBy: "", etag: "" };
+    const name = { kind: "Region", namespace: "default", name: "us", etag: "", source: "" };
+    const apply = async (spec: RegionSpec) => {
+      await resources.apply([{ ...name, spec: JSON.stringify(spec) }], request);
+      await pass();
+      return ids(eu.imported());
+    };
+    expect(await apply({ failover: ["*"] })).toEqual(["u1"]);
+    expect(await apply({ addresses: [] })).toEqual([]);
+    const { key, revision } = await eu.share({});
+    await apply(SHARED);
+    const restored = await resources.rollback(key, revision, request);
+    expect(restored.revision.spec).toBe(JSON.stringify({ addresses: SHARED.addresses }));
   });
 
   it("expresses the exporter's split in the weights", async () => {

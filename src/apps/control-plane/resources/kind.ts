@@ -27,6 +27,8 @@ export interface ResourceKind<Spec = unknown> {
   readonly maxCount?: number;
   /** Returns why a resource of this kind cannot have this name. */
   whyInvalidName?(name: { readonly namespace: string; readonly name: string }): string | undefined;
+  /** Completes an applied or restored spec with fields of the stored spec that the control plane has filled in. */
+  inherit?(spec: Spec, stored: Spec): Spec;
   /** The capability that all replicas need to store this kind, and agents to apply it. Default: `resources`. */
   readonly capability?: ReplicaCapability;
   /** Overrides `capability` for a spec with fields that a later release added. @param spec valid JSON of the kind */

@@ -21,6 +21,7 @@ import {
   matchesExpectedEtag,
   type Revision,
 } from "./core/revision.ts";
+import { canonicalJson } from "./core/spec-text.ts";
 import type { ResourceKind } from "./kind.ts";
 import type { ResourceChangeResult, SubmittedResource } from "./resource-service.ts";
 import type { ResourceStore } from "./resource-store.ts";
@@ -92,7 +93,8 @@ export class Resources {
       if (whyInvalid !== undefined) found = addViolation(found, `${place}: name`, whyInvalid);
       if (changes.has(key))
         found = addViolation(found, place, `${describeResourceKey(key)} is given twice`);
-      if (typeof spec === "string") changes.set(key, { key, spec, etag: one.etag });
+      if (typeof spec === "string")
+        changes.set(key, { key, spec: this.#completed(kind, key, spec), etag: one.etag });
       for (const { field, description } of typeof spec === "string" ? [] : spec) {
         found = addViolation(found, `${place}: ${field}`, description);
       }
@@ -105,6 +107,12 @@ export class Resources {
       request,
     );
     return kept.flatMap((one) => one ?? written.splice(0, 1));
+  }
+
+  #completed(kind: ResourceKind, key: ResourceKey, spec: string): string {
+    const stored = this.store.history.get(key)?.spec;
+    if (kind.inherit === undefined || stored === undefined) return spec;
+    return canonicalJson(kind.inherit(JSON.parse(spec), JSON.parse(stored)));
   }
 
   /** Skips a change to a resource that the control plane manages, because applying a saved file would revert it. */
@@ -198,7 +206,7 @@ export class Resources {
         `revision ${revision} of ${describeResourceKey(key)} ${what}; its history lists those that are there`,
       );
     }
-    const spec = validateSpecValue(kind, JSON.parse(found.spec));
+    const spec = validateSpecValue(kind, JSON.parse(this.#completed(kind, key, found.spec)));
     return this.#writeOne({ key, spec, etag: request.etag }, request);
   }
 

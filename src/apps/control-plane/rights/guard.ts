@@ -3,6 +3,7 @@ import type { InstanceRecord } from "../../../registry/core/record.ts";
 import type { LeaseKey, Registry } from "../../../registry/core/registry.ts";
 import { MeshError, type MeshErrorCode } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import { splitImportKey } from "../../../shared/core/regions.ts";
 import type { EventCounter } from "../../../shared/core/tally.ts";
 import type { Authorizer, PermissionVerb, Principal } from "../../../shared/listener/authorizer.ts";
 import { cannotVerifyCallerError } from "../missing-service.ts";
@@ -14,7 +15,9 @@ export interface GuardOptions {
   /** Can deny a request that `rights` allows. */
   readonly authorizer?: Authorizer;
   readonly refusals: EventCounter<MeshErrorCode>;
-  readonly replica: { readonly registry: Pick<Registry, "find"> };
+  readonly replica: { readonly registry: Pick<Registry, "find">; readonly mayLack: boolean };
+  readonly discovery: { readonly isComplete: boolean };
+  readonly regions: { readonly imports: { find(key: ServiceKey): object | undefined } };
   readonly resources: { checkWhole(): void };
 }
 
@@ -44,6 +47,7 @@ export class Guard {
       const { namespace, service } = input.instance;
       if (!isRepeated) this.checkCanAuthorize(caller);
       this.#check(caller, { verb: "register", namespace, service });
+      if (!isRepeated) this.checkNotImported(serviceKey(namespace, service));
       return register(this.rights.rules ? this.#owned(caller, input, isRepeated) : input);
     } catch (error) {
       if (error instanceof MeshError) this.#options.refusals.add(error.code);
@@ -80,6 +84,19 @@ export class Guard {
     if (record !== undefined && this.may(caller, verb, lease.service))
       this.rights.checkOwner(caller, verb, record);
     this.allow(caller, verb, lease.service, `${action} ${lease.instanceId}`);
+  }
+
+  /** @throws MeshError INVALID_ARGUMENT for an import, which is read-only, and which a local instance would hide */
+  checkNotImported(key: ServiceKey): void {
+    const { regions, discovery, replica } = this.#options;
+    const imported = splitImportKey(key);
+    if (imported === undefined || regions.imports.find(key) === undefined) return;
+    // An older local service keeps its name, and this replica may not have heard of that service yet.
+    if (!discovery.isComplete || replica.mayLack) return;
+    throw new MeshError(
+      "INVALID_ARGUMENT",
+      `${key} is a read-only import; change the instances of ${imported.service} in the region ${imported.region}`,
+    );
   }
 
   /** @throws MeshError NOT_SYNCED while this replica may lack data that would deny the caller access */

@@ -671,6 +671,11 @@ export interface ExplainResponse {
   session: string;
   /** A human-readable explanation of whether and how weights adapt to load. The field is empty without `weights: auto`. */
   weights: string;
+  /**
+   * The imports to which the service can fail over, as `namespace/name`, in order of preference. The probabilities
+   * apply to the requests that do not fail over.
+   */
+  failoverTargets: string[];
 }
 
 /** Explains how much traffic one endpoint would receive. */
@@ -3517,7 +3522,17 @@ export const ExplainRequest: MessageFns<ExplainRequest> = {
 };
 
 function createBaseExplainResponse(): ExplainResponse {
-  return { policy: "", endpoints: [], picks: 0, replicaId: "", settled: false, hashOn: "", session: "", weights: "" };
+  return {
+    policy: "",
+    endpoints: [],
+    picks: 0,
+    replicaId: "",
+    settled: false,
+    hashOn: "",
+    session: "",
+    weights: "",
+    failoverTargets: [],
+  };
 }
 
 export const ExplainResponse: MessageFns<ExplainResponse> = {
@@ -3545,6 +3560,9 @@ export const ExplainResponse: MessageFns<ExplainResponse> = {
     }
     if (message.weights !== "") {
       writer.uint32(66).string(message.weights);
+    }
+    for (const v of message.failoverTargets) {
+      writer.uint32(74).string(v!);
     }
     return writer;
   },
@@ -3624,6 +3642,14 @@ export const ExplainResponse: MessageFns<ExplainResponse> = {
             }
 
             message.weights = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.failoverTargets.push(reader.string());
             continue;
           }
         }

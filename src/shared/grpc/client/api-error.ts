@@ -9,7 +9,11 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
   [/ENOTFOUND|EAI_AGAIN|Name resolution failed/, "no such host name"],
   [/EHOSTUNREACH|ENETUNREACH/, "no route to it"],
   [/ETIMEDOUT/, "the connection timed out"],
-  [/Protocol error|NGHTTP2|Parse Error|ERR_HTTP2/i, "it does not speak gRPC"],
+  [/wrong version number|packet length too long/, "the port does not use TLS"],
+  [
+    /no application protocol|Protocol error|NGHTTP2|Parse Error|ERR_HTTP2/i,
+    "it does not speak gRPC",
+  ],
   [/ECONNRESET|EPIPE|socket hang up|Connection dropped/i, "it closed the connection"],
 ];
 

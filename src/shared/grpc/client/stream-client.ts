@@ -77,7 +77,12 @@ export class StreamClient<Request> {
     // grpc-js reports a failure as `error` and then as `status`; success as `status` only.
     call.on("error", (error: ServiceError) => this.end(endOf(error)));
     call.on("status", ({ code, details }) =>
-      this.end({ code, reason: "", message: details, retryAfterMs: undefined }),
+      this.end({
+        code,
+        reason: "",
+        message: details === "OK" ? "the server ended the stream" : details,
+        retryAfterMs: undefined,
+      }),
     );
   }
 
