@@ -52,6 +52,7 @@ const RESPONSE: ApiResponse<"discovery", "explain"> = {
   hashOn: "",
   session: "",
   weights: "",
+  failoverTargets: [],
   replicaId: "one",
   settled: true,
   picks: 4_000,
@@ -116,6 +117,12 @@ test("`weir explain --client` names the endpoint that a hashing policy selects f
   cli.said = "";
   await cli.run("explain orders");
   expect(cli.said).toContain("--client");
+});
+
+test("`weir explain` names the failover targets", async () => {
+  cli.api.explanation = { ...RESPONSE, failoverTargets: ["default/orders--us"] };
+  expect(await cli.run("explain orders")).toBe(0);
+  expect(cli.said).toContain("requests fail over to default/orders--us");
 });
 
 test("`weir explain -o json` prints the full explanation", async () => {

@@ -224,3 +224,16 @@ test("an import uses the local service's settings but not the agent's zone, and 
   await pass(6_000);
   expect(cut).toEqual([expect.stringContaining("orders--us")]);
 });
+
+test("the error for a service without instances mentions the failed failover", async () => {
+  const agent = anAgent([]);
+  for (const region of ["us", "asia"]) agent.publish(`orders--${region}`, [], importOf(region));
+  let rejection = "";
+  agent.send({
+    reject(...details) {
+      rejection = JSON.stringify(details);
+    },
+  });
+  await agent.pass(2_000);
+  expect(rejection).toContain("no other region can take over");
+});

@@ -12,11 +12,19 @@ interface Service {
   readonly loads: Iterable<EndpointLoad>;
   readonly candidates: readonly EndpointLoad[];
   readonly isHolding: boolean;
+  readonly failover?: { readonly targets: readonly unknown[] } | undefined;
   readonly forbidden: Endpoint | undefined;
   targetOf(endpoint: Endpoint, traffic: "http", port?: string): AttemptTarget | undefined;
 }
 
 export function explainNoEndpoints(service: Service): string {
+  const why = explainLocalEndpoints(service);
+  return service.failover?.targets.length
+    ? `${why}; no other region can take over either, so check \`weir regions\``
+    : why;
+}
+
+function explainLocalEndpoints(service: Service): string {
   const { key, candidates, forbidden } = service;
   if (service.isHolding)
     return `the last instance of ${key} is restarting, and its replacement is not healthy yet; check the instance, or raise the timeout`;
