@@ -225,7 +225,7 @@ test("an import uses the local service's settings but not the agent's zone, and 
   expect(cut).toEqual([expect.stringContaining("orders--us")]);
 });
 
-test("the error for a service without instances mentions the failed failover", async () => {
+test("the error for a service without instances mentions its failover", async () => {
   const agent = anAgent([]);
   for (const region of ["us", "asia"]) agent.publish(`orders--${region}`, [], importOf(region));
   let rejection = "";
@@ -235,5 +235,5 @@ test("the error for a service without instances mentions the failed failover", a
     },
   });
   await agent.pass(2_000);
-  expect(rejection).toContain("no other region can take over");
+  expect(rejection).toContain("its failover, run `weir regions`");
 });

@@ -20,7 +20,7 @@ interface Service {
 export function explainNoEndpoints(service: Service): string {
   const why = explainLocalEndpoints(service);
   return service.failover?.targets.length
-    ? `${why}; no other region can take over either, so check \`weir regions\``
+    ? `${why}; for the state of its failover, run \`weir regions\``
     : why;
 }
 

@@ -26,6 +26,7 @@ export function weightAccess(
       const violations = violationsOf(change);
       if (violations !== undefined) throw invalidArgument(violations);
       const { instanceId, weight } = change;
+      if (instanceId !== "" && weight !== undefined) guard.checkNotImported(key);
       const match = Object.fromEntries(change.labels);
       discovery.commit();
       const view = discovery.find(key);
