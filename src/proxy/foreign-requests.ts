@@ -1,13 +1,17 @@
 import type { InFlightRequestSource } from "../client/endpoint-watch.ts";
 import type { Endpoint } from "../shared/core/endpoint.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
-import { readRegionRecord } from "../shared/core/regions.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { type DrainSituation, drainSituation, ForeignDrain } from "./core/foreign-drain.ts";
 import type { ServiceEntry, ServiceTable } from "./upstream/service-table.ts";
 
 /** A removed instance may be stopped at any time, and its drain may have been merged into the update that removed it. */
 const REMOVED: DrainSituation = { isLast: false, canBeSafe: true };
+
+interface Target {
+  readonly entry: ServiceEntry;
+  readonly skipsTcp: boolean;
+}
 
 export interface ForeignRequestsDependencies {
   readonly clock: Clock;
@@ -33,7 +37,7 @@ export class ForeignRequests implements InFlightRequestSource {
     const entry = this.#table.entry(service);
     if (entry === undefined) return undefined;
     const all = this.#admissions.get(service) ?? new Set();
-    const unfollow = this.#table.follow(entry, () => admission.serviceChanged());
+    const unfollow = this.#followWithTargets(entry, (targets) => admission.serviceChanged(targets));
     const admission: ForeignAdmission = new ForeignAdmission(entry, instanceId, this.#deps, () => {
       unfollow();
       if (all.delete(admission) && all.size === 0) this.#admissions.delete(service);
@@ -52,6 +56,27 @@ export class ForeignRequests implements InFlightRequestSource {
 
   retiredOf(service: ServiceKey): Endpoint[] {
     return [...(this.#admissions.get(service) ?? [])].flatMap((one) => one.retired ?? []);
+  }
+
+  /** Calls `listener` after each change of the service or of a failover target. @returns a function that unsubscribes */
+  #followWithTargets(
+    entry: ServiceEntry,
+    listener: (targets: readonly Target[]) => void,
+  ): () => void {
+    let stops: (() => void)[] = [];
+    const unfollow = this.#table.follow(entry, () => {
+      for (const stop of stops) stop();
+      const linked = entry.upstream.failover?.targets ?? [];
+      const targets = linked.flatMap(({ entry: { upstream }, skipsTcp }) => {
+        const target = this.#table.entry(upstream.key);
+        return target === undefined ? [] : { entry: target, skipsTcp };
+      });
+      stops = targets.map((target) => this.#table.follow(target.entry, () => listener(targets)));
+      listener(targets);
+    });
+    return () => {
+      for (const stop of [unfollow, ...stops]) stop();
+    };
   }
 }
 
@@ -110,7 +135,7 @@ export class ForeignAdmission {
     this.#review();
   }
 
-  serviceChanged(): void {
+  serviceChanged(targets: readonly Target[]): void {
     const { upstream, set, resources } = this.#entry;
     const { clock, isOwn, report } = this.#deps;
     const former = this.endpoint;
@@ -121,7 +146,7 @@ export class ForeignAdmission {
       this.endpoint = listed;
       const situation =
         listed?.state === "draining"
-          ? drainSituation(set.endpoints(), readRegionRecord(resources, "Failover") !== undefined)
+          ? drainSituation(set.endpoints(), replacementsOf(listed, targets))
           : undefined;
       const isExported = resources?.some(({ kind }) => kind === "Export") === true;
       this.#drain.observe(situation && { ...situation, isExported }, clock.nowMs());
@@ -155,4 +180,11 @@ export class ForeignAdmission {
     this.#holdsDrain = holdsDrain;
     if (this.endpoint !== undefined) report(this.#entry.key, this.endpoint);
   }
+}
+
+function replacementsOf({ ports }: Endpoint, targets: readonly Target[]): (readonly Endpoint[])[] {
+  const isTcp = ports.some(({ protocol }) => protocol === "tcp");
+  return targets
+    .filter(({ skipsTcp }) => !(skipsTcp && isTcp))
+    .map(({ entry }) => entry.set.endpoints());
 }

@@ -15,17 +15,21 @@ export interface DrainSituation {
   readonly isExported?: boolean;
 }
 
-/** @param endpoints all endpoints of the service, including the draining one */
+/**
+ * @param endpoints all endpoints of the service, including the draining one
+ * @param targets the endpoints of each failover target. A drain relies on a target only after this agent has
+ * acknowledged a usable endpoint of it.
+ */
 export function drainSituation(
   endpoints: readonly Endpoint[],
-  hasFailover: boolean,
+  targets: readonly (readonly Endpoint[])[],
 ): DrainSituation {
-  const others = endpoints.filter(
-    ({ state, weight }) => (state === "healthy" || state === "suspect") && weight > 0,
-  );
+  const isUsable = ({ state, weight }: Endpoint): boolean =>
+    (state === "healthy" || state === "suspect") && weight > 0;
+  const others = endpoints.filter(isUsable);
   return {
     isLast: !others.some(acceptsForeignCallers),
-    canBeSafe: hasFailover || others.length > 0,
+    canBeSafe: others.length > 0 || targets.some((target) => target.some(isUsable)),
   };
 }
 

@@ -94,7 +94,8 @@ export class FailoverStandIns implements StandIns {
     const isTcp = local?.get(instanceId)?.ports.some(({ protocol }) => protocol === "tcp");
     const { targets = [] } = readRegionRecord(local?.resources, "Failover") ?? {};
     return targets.flatMap(({ service: key, skipsTcp }) => {
-      const view = imports.covers(key) ? imports.published.find(key) : undefined;
+      const view =
+        imports.covers(key) && imports.isCurrent(key) ? imports.published.find(key) : undefined;
       const since = view?.otherSince("" as InstanceId);
       if (view === undefined || since === undefined || (skipsTcp && isTcp)) return [];
       return { view, since, callers: readRegionRecord(view.resources, "Import")?.callers ?? [] };
@@ -144,6 +145,7 @@ function whyNoFailover(agent: ServiceAgent, { view, since, callers }: UsableTarg
   const isKnown =
     imported?.view === view &&
     imported.ackedVersion >= since &&
+    imported.trouble === undefined &&
     own.whyNotConfigured(own.view.serviceVersion, undefined) === "";
   return isKnown ? "" : "it has not acknowledged the instances of that service yet";
 }
