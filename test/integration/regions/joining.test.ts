@@ -155,7 +155,7 @@ test("a failed join names its fix and stores nothing; regions can rejoin and be 
   const mistyped = token.replace(/\.[\w-]{32}\./, `.${"a".repeat(32)}.`);
   await expect(eu.join("us", mistyped)).rejects.toThrow(/not known.*weir region invite/);
   await expect(eu.join("us", await us.token("reader", ["a"]))).rejects.toThrow(
-    "not a complete invitation",
+    "cannot connect a region",
   );
   await expect(us.joinWith(token.replace("region", "join"))).rejects.toThrow("is not known");
   await expect(eu.join("us", token, { addresses: [other.address] })).rejects.toThrow("--address");

@@ -50,6 +50,7 @@ export class RegionImport {
   readonly #cache: ImportCache;
   readonly #seen = new VersionVector();
   readonly #saver: RetriedSave;
+  readonly #quietUntilMs: number;
   /** The reason why all or some of a service's instances are not published, by the service's name in its region. */
   readonly #omissions = new Map<ServiceKey, string>();
   #addresses: readonly string[] = [];
@@ -60,6 +61,7 @@ export class RegionImport {
     const { name: region, clock, log, file } = options;
     this.clusterId = options.clusterId;
     this.#options = options;
+    this.#quietUntilMs = clock.nowMs() + MAX_RETRY_MS;
     this.#cache = new ImportCache({
       recordChanged: (service) => this.#declare(service),
       endpointsChanged: (service, removals) => this.#publish(service, removals),
@@ -147,7 +149,9 @@ export class RegionImport {
       // The watch subscribes to all services after this call.
       clock.after(0, () => this.#watch?.askFor(END_OF_LIST));
     }
-    if (isConnected === this.#wasConnected) return;
+    // The first attempts after a join can arrive before the other region has stored the trust.
+    const isEarly = this.#wasConnected === undefined && clock.nowMs() < this.#quietUntilMs;
+    if (isConnected === this.#wasConnected || (!isConnected && isEarly)) return;
     this.#wasConnected = isConnected;
     if (isConnected) log.info({ region, address }, "importing the services of a region");
     else log.warn({ region, address, problem }, "cannot reach a region; its imports stay listed");

@@ -64,7 +64,14 @@ export function regionStatusOf(
         `the ${kind} of ${key} does not apply to instances in another region; apply it in that region instead`,
     ),
   );
-  const problems = [...failoverProblems(name, spec, imports), ...hidden, ...ignored];
+  const unknown = (discovery.isComplete ? (spec.export ?? []) : [])
+    .flatMap((pattern) => serviceOfPattern(pattern) ?? [])
+    .filter((key) => discovery.find(key)?.exists !== true)
+    .map(
+      (key) =>
+        `${key} is not exported, because this cluster has no such service; start it, or correct the name`,
+    );
+  const problems = [...failoverProblems(name, spec, imports), ...unknown, ...hidden, ...ignored];
   return {
     name,
     spec,

@@ -239,6 +239,13 @@ describe("exports and imports", () => {
     expect(await wait()).toMatchObject({ outcome: "safe" });
   });
 
+  it("reports a misspelled export", async () => {
+    const { us } = await twoRegions({ export: ["orders", "ordres", "shop/*"], failover: [] });
+    expect(us.plane.regions.status()[0]?.problems).toEqual([
+      expect.stringContaining("default/ordres is not exported"),
+    ]);
+  });
+
   it("withdraws an export, and offers it again", async () => {
     const { us, eu, pass } = await twoRegions();
     const agent = eu.agent().watch("orders--us");

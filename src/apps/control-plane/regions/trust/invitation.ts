@@ -53,9 +53,12 @@ export function mintInvitation(
 export function readInvitation(text: string): JoinToken {
   const token = text.trim().startsWith(PREFIX) && parseJoinToken(text.replace(PREFIX, JOIN_PREFIX));
   if (token) return token;
+  const problem = text.trim().startsWith(JOIN_PREFIX)
+    ? "this token adds a member to a cluster, and cannot connect a region"
+    : "the token, which follows the region's name, is not a complete invitation";
   throw new MeshError(
     "INVALID_ARGUMENT",
-    `this is not a complete invitation; in the other region, \`weir region invite NAME\` prints a token that begins with ${PREFIX}1`,
+    `${problem}; in the other region, \`weir region invite NAME\` prints a token that begins with ${PREFIX}1`,
   );
 }
 
