@@ -25,6 +25,8 @@ export interface MeshConnection {
   readonly relayName?: string | undefined;
   /** Moves new requests to another connection. Called at most once. */
   replace(): void;
+  /** Called after `replace` when the peer is no longer trusted, for clients that use a connection until it has a successor. */
+  readonly distrusted?: (() => void) | undefined;
 }
 
 interface Lifetime {
@@ -82,7 +84,7 @@ export class ConnectionLifetimes {
     const lasting: MeshConnection[] = [];
     for (const [connection, lifetime] of this.#open) {
       if (lifetime.isReplaced) lasting.push(connection);
-      const { socket, own, peer, region } = connection;
+      const { own, peer, region } = connection;
       const why =
         peer === undefined ? "it is not trusted" : peer.whyDistrusted(trust, nowMs, region);
       // Replace connections once our certificate is renewed, because the old root CA may be removed next.
@@ -91,11 +93,23 @@ export class ConnectionLifetimes {
         lifetime.isReplaced = true;
         connection.replace();
       }
-      lifetime.cutAtMs =
-        why === undefined ? Infinity : Math.min(lifetime.cutAtMs, nowMs + CUT_AFTER_MS);
-      // Code that took over an upgraded socket may have no error listener.
-      if (nowMs >= lifetime.cutAtMs) socket.on("error", () => undefined).destroy(new Error(why));
+      if (why === undefined) lifetime.cutAtMs = Infinity;
+      else cutWhenDue(connection, lifetime, why, nowMs);
     }
     this.#onLasting?.(lasting);
   }
+}
+
+function cutWhenDue(
+  { socket, distrusted }: MeshConnection,
+  lifetime: Lifetime,
+  why: string,
+  nowMs: number,
+): void {
+  if (lifetime.cutAtMs === Infinity) {
+    lifetime.cutAtMs = nowMs + CUT_AFTER_MS;
+    distrusted?.();
+  }
+  // Code that took over an upgraded socket may have no error listener.
+  if (nowMs >= lifetime.cutAtMs) socket.on("error", () => undefined).destroy(new Error(why));
 }

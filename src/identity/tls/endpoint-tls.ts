@@ -34,6 +34,8 @@ export interface TlsDialOptions {
   readonly options: ConnectionOptions & { readonly onread?: OnReadOpts };
   /** Called when new requests should move to another connection, because a certificate is about to become invalid. */
   readonly replace: () => void;
+  /** See `MeshConnection.distrusted`. */
+  readonly distrusted?: () => void;
 }
 
 interface MeshContext {
@@ -59,7 +61,7 @@ export class TlsDialer {
     this.#renewer = identity && new ConnectionRenewer(identity);
   }
 
-  connect({ tls, address, protocols, options, replace }: TlsDialOptions): TLSSocket {
+  connect({ tls, address, protocols, options, replace, distrusted }: TlsDialOptions): TLSSocket {
     if (tls.kind === "backend") {
       const name = tls.serverName ?? (address.kind === "unix" ? "localhost" : address.value);
       return connect({
@@ -77,6 +79,7 @@ export class TlsDialer {
         own,
         peer,
         replace,
+        distrusted,
         region: tls.region,
         relayName: tls.relayName,
       };

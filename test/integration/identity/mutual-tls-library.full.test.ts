@@ -1,5 +1,7 @@
+import { X509Certificate } from "node:crypto";
 import { expect, test, vi } from "vitest";
 import { openJoinedIdentity } from "../../../src/identity/joined-identity.ts";
+import { identityInCertificate } from "../../../src/identity/tls/peer-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { spiffeIdOf } from "../../support/mesh/joined-mesh.ts";
@@ -20,7 +22,7 @@ async function joinedLibraries() {
     return [await aMesh(cluster.address, { name }), identity] as const;
   };
   const [[web, ofWeb], [orders, ofOrders]] = [await joined("web"), await joined("orders")];
-  return { cluster, web, orders, identities: [ofWeb, ofOrders] };
+  return { cluster, web, orders, identities: [ofWeb, ofOrders] as const };
 }
 
 test("a program that uses the library serves and sends requests with its own identity", async () => {
@@ -68,3 +70,17 @@ test.each(["grpc", "http1"] as const)(
   },
   60_000,
 );
+
+test("a gRPC channel sends no further call to an instance once it knows of its revocation", async () => {
+  const { orders, identities } = await joinedLibraries();
+  const [ofWeb, ofOrders] = identities;
+  const [{ port }] = await startGrpcEchoServers("ok");
+  await orders.register({ service: "orders", port, defaults: { protocol: "grpc" } });
+  const client = new EchoClient("weir://web/orders");
+  expect(await client.say()).toBe("ok");
+  const { holder = "" } =
+    identityInCertificate(new X509Certificate(ofOrders.svids()[0].cert)) ?? {};
+  const trust = ofWeb.trust();
+  ofWeb.learn({ ...trust, version: trust.version + 1, revoked: [holder] }, []);
+  expect(await client.say().catch(String)).not.toBe("ok");
+}, 60_000);

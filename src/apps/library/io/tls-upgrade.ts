@@ -10,7 +10,7 @@ const HANDSHAKE_TIMEOUT_MS = 4_000;
 export function upgradeSocketToTls(
   socket: Socket,
   dialer: TlsDialer,
-  dial: Pick<TlsDialOptions, "tls" | "address" | "replace">,
+  dial: Pick<TlsDialOptions, "tls" | "address" | "replace" | "distrusted">,
   version: "h2" | "http/1.1",
 ): Promise<Socket> {
   const protocols = dial.tls.kind === "mesh" && dial.tls.isTcp ? [] : [version];

@@ -22,8 +22,12 @@ export function withOwnConnection(options: ChannelOptions): ChannelOptions {
 export class EndpointTlsConnector {
   /** Called when the endpoint's leaf load balancer must reconnect with the new `options`. */
   onReplace: () => void = () => undefined;
+  /** Called when the connection in use must get no further calls, even if no other connection can be opened. */
+  onDistrust: () => void = () => undefined;
   readonly helper: experimental.ChannelControlHelper;
   #connection = ++connectionCount;
+  /** The number of the connection that was established last. */
+  #established: unknown;
 
   constructor(
     { address }: ChannelEndpoint,
@@ -40,12 +44,16 @@ export class EndpointTlsConnector {
         };
         const own = real.secureConnector;
         invariant(own !== undefined, "this version of @grpc/grpc-js lets the mesh add TLS");
-        const replace = () => this.#replace(options[CONNECTION_OPTION]);
+        const connection: unknown = options[CONNECTION_OPTION];
+        const replace = () => this.#replace(connection);
+        const distrusted = () => void (connection === this.#established && this.onDistrust());
         real.secureConnector = {
-          connect: async (socket) => ({
-            socket: await upgradeSocketToTls(socket, dialer, { tls, address, replace }, "h2"),
-            secure: tls.kind === "backend",
-          }),
+          connect: async (plain) => {
+            const dial = { tls, address, replace, distrusted };
+            const socket = await upgradeSocketToTls(plain, dialer, dial, "h2");
+            this.#established = connection;
+            return { socket, secure: tls.kind === "backend" };
+          },
           waitForReady: () => Promise.resolve(),
           getCallCredentials: () => own.getCallCredentials(),
           destroy: () => own.destroy(),

@@ -37,6 +37,11 @@ export class EndpointConnection extends experimental.LeafLoadBalancer {
       this.#options = tls.options(ofChannel);
       this.updateEndpoint(this.getEndpoint(), this.#options);
     };
+    // gRPC keeps using a connection until its successor is ready, which never happens at a revoked instance.
+    tls.onDistrust = () => {
+      super.destroy();
+      this.startConnecting();
+    };
   }
 
   start(): void {
@@ -51,7 +56,10 @@ export class EndpointConnection extends experimental.LeafLoadBalancer {
   override destroy(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
-    if (this.#tls !== undefined) this.#tls.onReplace = () => undefined;
+    if (this.#tls !== undefined) {
+      this.#tls.onReplace = () => undefined;
+      this.#tls.onDistrust = () => undefined;
+    }
     super.destroy();
   }
 
