@@ -12,6 +12,8 @@ import * as gateway from "../../src/gen/weir/v1/gateway.ts";
 import * as identity from "../../src/gen/weir/v1/identity.ts";
 import * as peer from "../../src/gen/weir/v1/peer.ts";
 import * as policy from "../../src/gen/weir/v1/policy.ts";
+import * as region from "../../src/gen/weir/v1/region.ts";
+import * as regionLink from "../../src/gen/weir/v1/region_link.ts";
 import * as registry from "../../src/gen/weir/v1/registry.ts";
 import * as resource from "../../src/gen/weir/v1/resource.ts";
 import * as rights from "../../src/gen/weir/v1/rights.ts";
@@ -44,6 +46,8 @@ const OURS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     ...gateway,
     ...peer,
     ...policy,
+    ...region,
+    ...regionLink,
     ...registry,
     ...traffic,
     ...types,
@@ -70,6 +74,8 @@ const THEIRS = loadSync(
     "weir/v1/route.proto",
     "weir/v1/gateway.proto",
     "weir/v1/peer.proto",
+    "weir/v1/region.proto",
+    "weir/v1/region_link.proto",
     "weir/v1/status.proto",
     "weir/v1/tap.proto",
     "weir/v1/weight.proto",

@@ -107,6 +107,14 @@ const SPECS: Readonly<Record<string, object>> = {
   NamespaceAccess: {
     exceptions: [{ callers: ["staging/*"], anonymous: true, services: ["orders"] }],
   },
+  Region: {
+    export: ["orders", "shop/*"],
+    callers: ["web"],
+    failover: ["orders"],
+    priority: 2,
+    addresses: ["cp.example.com:7400"],
+    relay: "relay.example.com:15443",
+  },
   Mirror: { paths: ["orders=shop"] },
   BackendTls: { serverName: "api.example.com" },
   Rights: {
