@@ -54,7 +54,7 @@ test.skipIf(findChromium() === undefined)(
     const browser = await chromium.launch({ executablePath: findChromium() ?? "" });
     onTestFinished(() => browser.close());
     const page = await browser.newPage();
-    await page.route("**/traffic", (route) => route.fulfill({ json: TRAFFIC }));
+    await page.route(/\/traffic\?imports$/, (route) => route.fulfill({ json: TRAFFIC }));
     await page.route("**/gateways", (route) =>
       route.fulfill({ json: { gateways: ["default/edge"] } }),
     );
