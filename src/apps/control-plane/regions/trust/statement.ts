@@ -37,13 +37,16 @@ const schema = z.object({
   isCompromised: z.boolean(),
 });
 
-/** Node follows issuers through the trusted certificates until one is self-issued, so a cycle would hang an agent. */
+/**
+ * Node follows issuers through the trusted certificates until one is self-issued, so a cycle would hang an agent.
+ * OpenSSL ignores a root's own signature, so an altered copy of another region's root could replace the original.
+ */
 function isRootBundle(pem: string): boolean {
   const roots = certificatesIn(pem);
   return (
     roots.length > 0 &&
     roots.length <= MAX_ROOTS &&
-    roots.every((one) => one.ca && one.checkIssued(one))
+    roots.every((one) => one.ca && one.checkIssued(one) && one.verify(one.publicKey))
   );
 }
 

@@ -60,11 +60,20 @@ test("a statement is valid only unchanged, from the pinned root and for its link
     expect(() => verifyStatement(text, statement)).toThrow("not signed");
 });
 
-test("a statement carries neither a cross-signed root nor a relay that must not be dialled", async () => {
+test("a statement carries neither a cross-signed or copied root nor a relay that must not be dialled", async () => {
   const root = activeRoot(eu.authority);
   const by = { cert: activeRoot(us.authority).cert, key: us.secrets.rootKey };
   const roots = [{ ...root, anchor: await sign({ type: "cross", by, of: root.cert }) }];
+  const copy = await sign({
+    type: "cross",
+    by: { cert: "", key: eu.secrets.rootKey },
+    of: by.cert,
+  });
   for (const text of [
+    signStatement(
+      { ...eu, authority: { ...eu.authority, roots: [{ ...root, anchor: copy }] } },
+      TERMS,
+    ),
     signStatement({ ...eu, authority: { ...eu.authority, roots } }, TERMS),
     signStatement(eu, { ...TERMS, relay: "0.0.0.0:15443" }),
   ])
@@ -91,7 +100,10 @@ test("an outdated statement, or a new version without news, changes nothing", ()
 });
 
 test("a region cannot adopt the local root, or return from a compromise", () => {
-  expect(() => applied(joined, { version: 2, roots: trustOf(joined).roots })).toThrow("same root");
+  const roots = statement.roots + trustOf(joined).roots;
+  expect(trustOf(applied(joined, { version: 2, roots, revoked: ["a"] })).regions).toMatchObject([
+    { roots: statement.roots, revoked: ["a"] },
+  ]);
   const ended = applied(joined, { isCompromised: true });
   expect(trustOf(applied(ended, { version: 9 })).regions).toBeUndefined();
 });

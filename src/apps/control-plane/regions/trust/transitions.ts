@@ -1,42 +1,18 @@
 /** The changes that regions make to the CA state. Each function returns `authority` itself if nothing changes. */
-import { certificatesIn, publicKeyOf } from "../../../../identity/tls/keys.ts";
-import { MeshError } from "../../../../shared/core/mesh-error.ts";
+
 import {
   type Authority,
   DAY_MS,
   type JoinedRegion,
   regionDeletionName,
-  trustOf,
 } from "../../identity/core/authority.ts";
 import { distrustRegion, trimRegions } from "../../identity/core/joined-regions.ts";
 import { withTokensDeleted } from "../../identity/core/refusals.ts";
+import { admitRoots, checkDistinct } from "../../identity/io/certificates/root-conflicts.ts";
 import { digestOf, type Statement } from "./statement.ts";
 
 /** For this long, restoring an earlier backup does not reconnect a disconnected region. */
 const REMEMBER_DELETION_MS = 366 * DAY_MS;
-
-type Candidate = Pick<JoinedRegion, "name" | "trustDomain" | "roots">;
-
-/** Certificates identify a region by root and trust domain, so that pair must be unique. @throws MeshError */
-export function checkDistinct(authority: Authority, { name, trustDomain, roots }: Candidate): void {
-  const keysOf = (pem: string): string[] =>
-    certificatesIn(pem).map((one) => publicKeyOf(String(one)));
-  const keys = keysOf(roots);
-  const isSame = (other: Omit<Candidate, "name">): boolean =>
-    other.trustDomain === trustDomain && keysOf(other.roots).some((key) => keys.includes(key));
-  const fix = "give each cluster its own root, or its own `weir init --trust-domain`";
-  if (isSame(trustOf(authority)))
-    throw new MeshError(
-      "INVALID_ARGUMENT",
-      `both clusters have the same root certificate and the trust domain ${trustDomain}; ${fix}`,
-    );
-  const twin = authority.regions?.find((one) => one.name !== name && isSame(one));
-  if (twin !== undefined)
-    throw new MeshError(
-      "INVALID_ARGUMENT",
-      `a cluster with the same root certificate and trust domain has already joined as ${twin.name}; run \`weir delete region ${twin.name}\` first, or ${fix}`,
-    );
-}
 
 /** Adds a region, or replaces the region with the same name. @throws MeshError */
 export function withRegion(authority: Authority, region: JoinedRegion): Authority {
@@ -61,7 +37,9 @@ export function withStatement(
 ): Authority {
   if (region.state === "compromised") return authority;
   if (statement.isCompromised) return withRegion(authority, distrustRegion(region, "compromised"));
-  const { pin, publicKey, version, roots, revoked } = statement;
+  const { pin, publicKey, version, revoked } = statement;
+  // Rejecting the whole statement for a conflicting root would also block the region's revocations.
+  const { roots } = admitRoots(authority, { ...region, roots: statement.roots });
   // Replicas can differ at one version, while one of them has recovered revocations that are not stored yet.
   const isCurrent = version === region.version && revoked.length >= region.revoked.length;
   const { relay, relayVersion } = statement.relayVersion > region.relayVersion ? statement : region;

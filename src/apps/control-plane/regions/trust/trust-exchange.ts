@@ -2,6 +2,7 @@ import type { ExchangeTrustResponse, TrustOffer } from "../../../../gen/weir/v1/
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { Authority, JoinedRegion } from "../../identity/core/authority.ts";
+import { admitRoots } from "../../identity/io/certificates/root-conflicts.ts";
 import { dialableAddresses } from "../region-kind.ts";
 import { linkIdOf, verifyCredential } from "./credential.ts";
 import type { RegionContacts } from "./region-contacts.ts";
@@ -79,7 +80,8 @@ export class TrustExchange {
   }
 
   /** @returns whether the offer was stored */
-  async #save({ id, name }: JoinedRegion, offer: TrustOffer): Promise<boolean> {
+  async #save(region: JoinedRegion, offer: TrustOffer): Promise<boolean> {
+    const { id, name } = region;
     const store = this.#store;
     const addresses = dialableAddresses(offer.addresses);
     try {
@@ -90,7 +92,11 @@ export class TrustExchange {
         store.specOf(name)?.addresses === undefined
       )
         await store.updateSpec(name, (spec) => spec && { addresses, ...spec });
-      this.#contacts.heard(id);
+      // While a root is left out, the digests differ, so every offer repeats the statement.
+      const roots = offer.statement && verifyStatement(offer.statement, region).roots;
+      const { conflict } = admitRoots(store.authority, { ...region, roots });
+      if (conflict === undefined) this.#contacts.heard(id);
+      else this.#contacts.failed(id, `one of its roots is not trusted: ${conflict}`);
       return true;
     } catch (error) {
       this.#contacts.failed(id, `its trust data cannot be stored: ${(error as Error).message}`);

@@ -23,6 +23,7 @@ import { holderIdOf, newTokenId } from "../enrolment/names.ts";
 import { encryptSecrets, type UnlockedAuthority } from "../state/sealed-secrets.ts";
 import { whyHandshakeFails } from "./handshake-trial.ts";
 import { IntermediateCa } from "./issuer.ts";
+import { admitRoots } from "./root-conflicts.ts";
 
 const ROOT_LIFE_MS = 3_650 * DAY_MS;
 
@@ -94,6 +95,11 @@ export async function rotateAuthorityRoot(
   const cross = needsCross ? (await sign({ type: "cross", by, of: root.cert })) + old.chain : "";
   const succession = signText(former.rootKey, SUCCESSION_SIGNATURE_PURPOSE, root.pin);
   const next = withNewActiveRoot(authority, { ...root, cross, succession }, nowMs, isCompromised);
+  for (const region of next.regions ?? []) {
+    const { conflict } = admitRoots(next, region);
+    if (conflict !== undefined)
+      throw unusable(`it conflicts with the region ${region.name}: ${conflict}`);
+  }
   const busKeys = { [old.pin]: former.busKeys[old.pin] ?? "", [root.pin]: newMacKey() };
   const open = {
     authority: next,

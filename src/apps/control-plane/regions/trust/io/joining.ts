@@ -20,12 +20,13 @@ import {
   regionDeletionName,
 } from "../../../identity/core/authority.ts";
 import { withToken } from "../../../identity/core/tokens.ts";
+import { checkDistinct } from "../../../identity/io/certificates/root-conflicts.ts";
 import { checkSpec } from "../../../resources/specs.ts";
 import type { RegionSpec } from "../../core/region-spec.ts";
 import { REGION } from "../../region-kind.ts";
 import { findInvitation, invitationError, mintInvitation, readInvitation } from "../invitation.ts";
 import { signStatement, verifyStatement } from "../statement.ts";
-import { checkDistinct, withoutRegion, withRegion } from "../transitions.ts";
+import { withoutRegion, withRegion } from "../transitions.ts";
 import {
   fetchRegionRoots,
   LINK_TIMEOUT_MS,
