@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { aFailoverAgent, meshEndpoints } from "../../../test/support/proxy/failover-agent.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
+import type { AttemptListener } from "../exchange.ts";
 import type { DataPlaneConfig } from "../settings.ts";
 import { hasUsableDestination } from "../upstream/destination.ts";
 
@@ -237,3 +238,45 @@ test("the error for a service without instances mentions its failover", async ()
   await agent.pass(2_000);
   expect(rejection).toContain("its failover, run `weir regions`");
 });
+
+test.each([0, 300, 600, 900])(
+  "TCP connections never return to instances that fall silent %i ms after a periodic review",
+  async (offsetMs) => {
+    const ports = [{ name: "tcp", port: 5432, protocol: "tcp" as const }];
+    const { faults, load, pass } = anAgent(
+      meshEndpoints("eu", 2).map((one) => ({ ...one, ports })),
+    );
+    expect(servers(await load(2, { traffic: "tcp" }))).toEqual(["eu"]);
+    await pass(offsetMs);
+    faults.set("eu", "silent");
+    const first = await load(2, { traffic: "tcp" });
+    const later = await load(20, { traffic: "tcp" });
+    expect(servers([...first, ...later])).toEqual(["us"]);
+    expect(Math.max(...later.map(({ tookMs }) => tookMs))).toBeLessThan(100);
+  },
+);
+
+test.each(["orders.weir", "orders--us.weir"])(
+  "a request for %s leaves the queue of a foreign instance that starts to drain, even on its last attempt",
+  (host) => {
+    const { publish, send } = anAgent([]);
+    const attempts: { id: string; listener: AttemptListener }[] = [];
+    const latest = () => attempts.at(-1) ?? expect.unreachable();
+    send({
+      host,
+      attempt: ({ address }, _limits, _route, _timeoutMs, listener) =>
+        void attempts.push({ id: address.value, listener }),
+    });
+    for (let i = 0; i < 2; i++) latest().listener.attemptEnded("pool-full", 0, "");
+    const { id, listener } = latest();
+    expect(listener.keepsWaiting?.()).toBe(true);
+    const endpoints = [
+      ...meshEndpoints("us", 4).filter((one) => one.id !== id),
+      ...meshEndpoints("us", 4, { state: "draining" }).filter((one) => one.id === id),
+    ];
+    publish("orders--us", endpoints, importOf("us"));
+    expect(listener.keepsWaiting?.()).toBe(false);
+    listener.attemptEnded("pool-full", 0, "");
+    expect(latest().id).not.toBe(id);
+  },
+);

@@ -49,10 +49,25 @@ export function staysInQueue(situation: RetrySituation, load: EndpointLoad): boo
   const { exchange, service, routing, attempts, tried, isPinned } = situation;
   if (service.settings.limitsPoolWait) return false;
   const mayLeave = exchange.canReplay && retryAttemptsOf(situation) > 0;
-  if (situation.failover !== undefined && load.isUnreachable && mayLeave) return false;
+  if (mayLeave && isQueueFutile(situation, load)) return false;
   if (!exchange.canReplay || attempts > retryAttemptsOf(situation) || isPinned) return true;
   const { candidates } = service.choiceOf(routing?.decision.backend.subset);
   return candidates.every((other) => other === load || tried.includes(other));
+}
+
+/**
+ * Whether a request that spans regions should leave an endpoint's queue regardless of its remaining attempts. A drain in
+ * another region does not wait for queued requests, and a large request cannot be repeated after its rejection.
+ */
+function isQueueFutile(
+  { exchange, service, failover, isPinned }: RetrySituation,
+  load: EndpointLoad | undefined,
+): boolean {
+  if (failover === undefined || load === undefined) return false;
+  if (load.isUnreachable) return true;
+  const isForeign = failover.origin !== undefined || service.imported !== undefined;
+  if (!isForeign || isPinned || load.endpoint.state !== "draining") return false;
+  return service.usable.length > 0 || service.failover?.firstUsable(exchange.traffic) !== undefined;
 }
 
 function isSafeAfter(situation: RetrySituation, end: AttemptEndReason): boolean {
@@ -71,8 +86,8 @@ function hasAttempts(situation: RetrySituation, end: AttemptEndReason, nowMs: nu
   if (attempts <= retryAttempts) return true;
   const isUnreached =
     end === "connect-failed" ||
-    (failover !== undefined &&
-      (end === "refused" || (end === "pool-full" && tried.at(-1)?.isUnreachable)));
+    (failover !== undefined && end === "refused") ||
+    (end === "pool-full" && isQueueFutile(situation, tried.at(-1)));
   if (!isUnreached || retryAttempts === 0) return false;
   if (isPinned || attempts >= MAX_CONNECT_ATTEMPTS) return false;
   if (failover?.canRetry(service, routing?.decision, nowMs)) return true;
