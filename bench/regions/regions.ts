@@ -59,7 +59,7 @@ async function measure(
   const changeCpuMs = (cpuMs(pid) - baseCpuMs) / changes;
   const p99 = latencies[Math.ceil(changes * 0.99) - 1] ?? Number.NaN;
   say("silencing the local instances");
-  const [http = 0, grpc = 0, tcp = 0] = await measureFailover(caller);
+  const [http = 0, grpc = 0, tcp = 0] = await measureFailover(caller, say);
   environment.recorder.assertSound();
   return {
     change_p99_ms_above_rtt: round(p99 - ROUND_TRIP_MS),
