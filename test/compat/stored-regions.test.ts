@@ -2,6 +2,8 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { RESOURCE_KINDS } from "../../src/apps/control-plane/features.ts";
+import { mergeRevocationState } from "../../src/apps/control-plane/identity/core/refusals.ts";
+import { verifyRevocationList } from "../../src/apps/control-plane/identity/io/revocation/receipts.ts";
 import { LocalAuthority } from "../../src/apps/control-plane/identity/io/state/local-authority.ts";
 import { importFiles } from "../../src/apps/control-plane/regions/io/import-files.ts";
 import { openFileStore } from "../../src/apps/control-plane/resources/io/file-store.ts";
@@ -48,4 +50,17 @@ test("stored Region and Mirror resources, and a Policy's minInstances, stay vali
     "Policy/default/orders": { minInstances: 6 },
     "Mirror/default/etcd": { paths: ["orders=shop"] },
   });
+});
+
+test("a stored receipt restores another region's revocations, and an older receipt leaves the regions unchanged", () => {
+  const { authority } = new LocalAuthority(copyState()).read() ?? expect.unreachable();
+  const receiptOf = (commit: string) =>
+    verifyRevocationList(readIdentity(fixturePath(commit))?.trust.receipt ?? "", authority) ??
+    expect.unreachable();
+  const [receipt, revoked] = [receiptOf("4eadf78c"), ["0123456789"]];
+  expect(receipt.regions).toEqual([
+    { id: authority.regions?.[0]?.id, state: "joined", version: 9, revoked },
+  ]);
+  expect(mergeRevocationState(authority, receipt).regions).toMatchObject([{ name: "us", revoked }]);
+  expect(mergeRevocationState(authority, receiptOf("fb5da3b2")).regions).toEqual(authority.regions);
 });
