@@ -47,7 +47,7 @@ export async function runMigration(
 export async function runMigrationDryRun(config: MigrationConfig): Promise<MigrationPlan> {
   const log = logOf(config);
   const { openApi } = createClientDependencies(config.access, "", log);
-  return planMigration(config, { openApi, store: await openFormer(config.from, log) });
+  return planMigration(config, { openApi, log, store: await openFormer(config.from, log) });
 }
 
 function logOf({ logFormat }: Pick<MirrorConfig, "logFormat">): Log {

@@ -2,8 +2,9 @@ import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
 import { withFailover } from "../../client/failover.ts";
 import { consulNameToServiceName } from "../../shared/core/consul-names.ts";
 import { type Instance, NO_METADATA } from "../../shared/core/instance.ts";
-import { MeshError } from "../../shared/core/mesh-error.ts";
-import { MIRROR_KIND } from "../../shared/core/mirror-task.ts";
+import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
+import { MIRROR_KIND, type MirrorSpec, parseMirrorPath } from "../../shared/core/mirror-task.ts";
+import type { Log } from "../../shared/log/log.ts";
 import type { MigrationConfig, MirrorSettings } from "./config.ts";
 import { consulNameOf } from "./core/consul-format.ts";
 import { ENTRY_FORMATS } from "./core/entry-formats.ts";
@@ -21,6 +22,13 @@ import { Mirror, type MirrorDependencies, mirroredServices } from "./start.ts";
 const POLL_MS = 5_000;
 
 const PROGRESS_MS = 1_000;
+
+/** The errors for a `Mirror` resource that does not exist, or whose kind an older replica does not know. */
+const NO_RECORD: ReadonlySet<MeshErrorCode> = new Set([
+  "RESOURCE_NOT_FOUND",
+  "INVALID_ARGUMENT",
+  "UNIMPLEMENTED",
+]);
 
 export const REGISTRY_NAMES = { consul: "Consul", eureka: "Eureka" } as const;
 
@@ -129,12 +137,12 @@ export class Migration {
 /** Changes neither registry. @throws MeshError if the source registry is unreachable */
 export async function planMigration(
   config: MigrationConfig,
-  { store, openApi }: Pick<MigrationDependencies, "store" | "openApi">,
+  { store, openApi, log }: Pick<MigrationDependencies, "store" | "openApi" | "log">,
 ): Promise<MigrationPlan> {
   const api = withFailover(config.servers.map(openApi));
   try {
     const isWeirKnown = await isReachable(api);
-    const { pairs, left } = await pairsNow(config, { store }, isWeirKnown ? api : undefined);
+    const { pairs, left } = await pairsNow(config, { store, log }, isWeirKnown ? api : undefined);
     const mirrored = mirroredServices(taskOf(config, pairs));
     const entries = await listOnce(store, mirrored);
     const services: ServiceMigrationPlan[] = [];
@@ -151,7 +159,7 @@ export async function planMigration(
 
 async function pairsNow(
   config: MigrationConfig,
-  { store }: Pick<MigrationDependencies, "store">,
+  { store, log }: Pick<MigrationDependencies, "store" | "log">,
   api: ControlPlaneApi | undefined,
   known: readonly ServicePair[] = [],
 ) {
@@ -169,7 +177,7 @@ async function pairsNow(
     const metadata = first?.metadata ?? NO_METADATA;
     ours.push({ service, path: NAME_THERE[from.kind](service, metadata) });
   }
-  const recorded = api && config.isRemoval ? await recordedPairs(api, config) : [];
+  const recorded = api && config.isRemoval ? await recordedPairs(api, config, log) : [];
   return pairServices({ theirs, ours, only, recorded }, known);
 }
 
@@ -177,19 +185,22 @@ async function pairsNow(
 async function recordedPairs(
   api: ControlPlaneApi,
   { namespace, from }: MigrationConfig,
+  log: Log,
 ): Promise<ServicePair[]> {
   try {
     const name = { kind: MIRROR_KIND, namespace, name: from.kind };
     const { resource } = await api.resources.getResource({ name });
-    const { paths = [] } = JSON.parse(resource?.spec ?? "{}") as { paths?: string[] };
-    return paths.map((text) => {
-      const at = text.indexOf("=");
-      return { service: text.slice(0, at), path: text.slice(at + 1) };
-    });
+    const { paths = [] } = JSON.parse(resource?.spec ?? "{}") as Partial<MirrorSpec>;
+    return paths.flatMap((text) => parseMirrorPath(text) ?? []);
   } catch (error) {
-    // The record may be missing or unknown to an older replica. If it remains, a pending drain names the remedy.
-    if (error instanceof MeshError) return [];
-    throw error;
+    if (!(error instanceof MeshError)) throw error;
+    // The removal continues, because a token for one namespace may remove entries but cannot read the record.
+    if (!NO_RECORD.has(error.code))
+      log.warn(
+        { problem: error.message },
+        `cannot read the Mirror ${namespace}/${from.kind}, so drains may keep waiting for it; repeat the removal as an operator`,
+      );
+    return [];
   }
 }
 

@@ -1,10 +1,6 @@
 import { z } from "zod";
-import { MIRROR_KIND } from "../../../shared/core/mirror-task.ts";
+import { MIRROR_KIND, MIRROR_PATH, type MirrorSpec } from "../../../shared/core/mirror-task.ts";
 import type { ResourceKind } from "../resources/kind.ts";
-
-export interface MirrorSpec {
-  readonly paths: readonly string[];
-}
 
 /** A resource is named after its external registry, and covers the services of its namespace. */
 export const MIRROR: ResourceKind<MirrorSpec> = {
@@ -13,7 +9,7 @@ export const MIRROR: ResourceKind<MirrorSpec> = {
     "The paths of an external registry that may list Weir's instances. Drains wait for a mirror of each path.",
   schema: z.strictObject({
     paths: z
-      .array(z.string().regex(/^[^=]+=./s, { error: "is not SERVICE=PATH" }))
+      .array(z.string().regex(MIRROR_PATH, { error: "is not SERVICE=PATH" }))
       .meta({ description: "Each service with its path, as SERVICE=PATH." }),
   }),
   isForAgents: false,

@@ -3,7 +3,11 @@ import type { PendingAgent } from "../../../discovery/core/drain-state/drain-bar
 import type { RequiredAgents } from "../../../drains/drain-waits.ts";
 import { hash64 } from "../../../shared/core/hash.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
-import type { MirrorTask } from "../../../shared/core/mirror-task.ts";
+import {
+  type MirrorSpec,
+  type MirrorTask,
+  parseMirrorPath,
+} from "../../../shared/core/mirror-task.ts";
 import {
   isName,
   type ServiceKey,
@@ -16,7 +20,7 @@ import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
 import type { Resources } from "../resources/resources.ts";
-import { MIRROR, type MirrorSpec } from "./mirror-kind.ts";
+import { MIRROR } from "./mirror-kind.ts";
 
 /** How often a connected mirror's record is checked, because a write can fail and an operator can delete the record. */
 const CHECK_MS = 5_000;
@@ -34,7 +38,8 @@ export interface MirroredPath {
 /** @throws MeshError INVALID_ARGUMENT */
 export function parseMirrorTask({ registry, paths }: MirrorTask): MirroredPath[] {
   return paths.map((path) => {
-    const [, namespace = "", text = "", service = ""] = /^([^/]+)\/(([^=]+)=.+)$/s.exec(path) ?? [];
+    const [, namespace = "", text = ""] = /^([^/]+)\/(.+)$/s.exec(path) ?? [];
+    const service = parseMirrorPath(text)?.service ?? "";
     if ([registry, namespace, service].every(isName))
       return {
         service: serviceKey(namespace, service),
