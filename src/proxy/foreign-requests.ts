@@ -1,6 +1,7 @@
 import type { InFlightRequestSource } from "../client/endpoint-watch.ts";
 import type { Endpoint } from "../shared/core/endpoint.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
+import { targetsReplacing } from "../shared/core/regions.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { type DrainSituation, drainSituation, ForeignDrain } from "./core/foreign-drain.ts";
 import type { ServiceEntry, ServiceTable } from "./upstream/service-table.ts";
@@ -182,9 +183,6 @@ export class ForeignAdmission {
   }
 }
 
-function replacementsOf({ ports }: Endpoint, targets: readonly Target[]): (readonly Endpoint[])[] {
-  const isTcp = ports.some(({ protocol }) => protocol === "tcp");
-  return targets
-    .filter(({ skipsTcp }) => !(skipsTcp && isTcp))
-    .map(({ entry }) => entry.set.endpoints());
+function replacementsOf(instance: Endpoint, targets: readonly Target[]): (readonly Endpoint[])[] {
+  return targetsReplacing(instance, targets).map(({ entry }) => entry.set.endpoints());
 }

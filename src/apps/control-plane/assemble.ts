@@ -40,7 +40,7 @@ import { MeshEvents } from "./events/mesh-events.ts";
 import { assembleFeatures, RESOURCE_KINDS } from "./features.ts";
 import { LimitDivider } from "./limits/limit-divider.ts";
 import { MirrorRecords } from "./mirrors/mirror-records.ts";
-import { POLICY } from "./policies/policy-kind.ts";
+import { followPolicyOverrides } from "./policies/policy-overrides.ts";
 import { RegistryReplica } from "./registry-replica.ts";
 import { ResourceDelivery } from "./resources/delivery.ts";
 import type { ResourceKind } from "./resources/kind.ts";
@@ -225,10 +225,7 @@ function resourcesOf(
 ): { resources: Resources; delivery: ResourceDelivery; storeHealth: StoreHealth } {
   const waitingFor = (name: ReplicaCapability) => cluster?.releases.waitingFor(name)?.message;
   const delivery = new ResourceDelivery(store, kinds, discovery);
-  delivery.follow(POLICY, (service, spec) => {
-    const balancing = spec?.balancing;
-    discovery.setPolicyOverrides(service, balancing === undefined ? undefined : { balancing });
-  });
+  followPolicyOverrides(delivery, discovery);
   const hearsSettledPeer = () => cluster?.list().some(({ flags }) => flags.isSettled) === true;
   const storeHealth = new StoreHealth({
     replicaId,

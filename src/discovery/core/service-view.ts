@@ -1,5 +1,5 @@
 import { digestsEqual, type EndpointSetDigest } from "../../shared/core/digest.ts";
-import type { Endpoint, EndpointRemoval } from "../../shared/core/endpoint.ts";
+import { canTakeOver, type Endpoint, type EndpointRemoval } from "../../shared/core/endpoint.ts";
 import { IdMap } from "../../shared/core/id-map.ts";
 import type { ServiceDefaults } from "../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
@@ -142,8 +142,7 @@ export class ServiceView {
   #findOther(id: InstanceId, canReplace: EndpointFilter = () => true): number | undefined {
     const others = new Set<InstanceId>();
     for (const endpoint of this.#endpoints.values()) {
-      const isUsable = endpoint.state === "healthy" || endpoint.state === "suspect";
-      if (endpoint.id !== id && isUsable && endpoint.weight > 0 && canReplace(endpoint))
+      if (endpoint.id !== id && canTakeOver(endpoint) && canReplace(endpoint))
         others.add(endpoint.id);
     }
     if (others.size === 0) return undefined;

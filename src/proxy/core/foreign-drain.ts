@@ -1,4 +1,4 @@
-import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { canTakeOver, type Endpoint } from "../../shared/core/endpoint.ts";
 import { acceptsForeignCallers } from "../../shared/core/regions.ts";
 
 /** The time for other regions to learn of a drain. A last instance waits this long for a further request. */
@@ -24,12 +24,10 @@ export function drainSituation(
   endpoints: readonly Endpoint[],
   targets: readonly (readonly Endpoint[])[],
 ): DrainSituation {
-  const isUsable = ({ state, weight }: Endpoint): boolean =>
-    (state === "healthy" || state === "suspect") && weight > 0;
-  const others = endpoints.filter(isUsable);
+  const others = endpoints.filter(canTakeOver);
   return {
     isLast: !others.some(acceptsForeignCallers),
-    canBeSafe: others.length > 0 || targets.some((target) => target.some(isUsable)),
+    canBeSafe: others.length > 0 || targets.some((target) => target.some(canTakeOver)),
   };
 }
 

@@ -42,3 +42,8 @@ export interface EndpointRemoval {
   /** The last version of an expired endpoint. */
   readonly contentVersion?: ContentVersion | undefined;
 }
+
+/** Whether a drain may rely on this endpoint to take over requests. Replicas and agents must agree on this rule. */
+export function canTakeOver({ state, weight }: Endpoint): boolean {
+  return (state === "healthy" || state === "suspect") && weight > 0;
+}

@@ -1,4 +1,5 @@
 /** The names and records that connect a region's control plane with its agents. */
+import type { Endpoint } from "./endpoint.ts";
 import type { Metadata } from "./instance.ts";
 import { speaksMeshTls } from "./mesh-tls.ts";
 import {
@@ -75,6 +76,15 @@ export interface FailoverTarget {
   readonly service: ServiceKey;
   /** Set if only a wildcard selects the service, because two databases with one name rarely hold the same data. */
   readonly skipsTcp?: boolean;
+}
+
+/** Selects the targets that can replace an instance in a drain, which requires failover for all of its ports. */
+export function targetsReplacing<Target extends Pick<FailoverTarget, "skipsTcp">>(
+  instance: Endpoint | undefined,
+  targets: readonly Target[],
+): Target[] {
+  const isTcp = instance?.ports.some(({ protocol }) => protocol === "tcp");
+  return targets.filter(({ skipsTcp }) => !(skipsTcp && isTcp));
 }
 
 /** The resources that replicas derive from `Region` resources and add to service records, by kind. */

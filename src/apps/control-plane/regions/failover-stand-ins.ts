@@ -15,6 +15,7 @@ import {
   matchesService,
   REGIONS_CAPABILITY,
   readRegionRecord,
+  targetsReplacing,
 } from "../../../shared/core/regions.ts";
 import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
 import { failoverObstacle } from "../../../shared/core/status-report.ts";
@@ -91,13 +92,12 @@ export class FailoverStandIns implements StandIns {
   #targetsOf({ service, instanceId }: DrainQuestion): UsableTarget[] {
     const { discovery, imports } = this.#options;
     const local = discovery.find(service);
-    const isTcp = local?.get(instanceId)?.ports.some(({ protocol }) => protocol === "tcp");
     const { targets = [] } = readRegionRecord(local?.resources, "Failover") ?? {};
-    return targets.flatMap(({ service: key, skipsTcp }) => {
+    return targetsReplacing(local?.get(instanceId), targets).flatMap(({ service: key }) => {
       const view =
         imports.covers(key) && imports.isCurrent(key) ? imports.published.find(key) : undefined;
       const since = view?.otherSince("" as InstanceId);
-      if (view === undefined || since === undefined || (skipsTcp && isTcp)) return [];
+      if (view === undefined || since === undefined) return [];
       return { view, since, callers: readRegionRecord(view.resources, "Import")?.callers ?? [] };
     });
   }

@@ -1,5 +1,5 @@
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
-import { POLICY } from "../policies/policy-kind.ts";
+import { followPolicyOverrides } from "../policies/policy-overrides.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
 import type { StatusReports } from "../status/status-reports.ts";
 import { FailoverStandIns } from "./failover-stand-ins.ts";
@@ -21,12 +21,7 @@ export const regions = {
     parts.watches.serveImports(imports);
     parts.delivery.serveImports(imports);
     parts.delivery.follow(REGION, (key, spec) => running.configure(key, spec));
-    parts.delivery.follow(POLICY, (key, spec) =>
-      imports.published.setPolicyOverrides(
-        key,
-        spec?.balancing === undefined ? undefined : { balancing: spec.balancing },
-      ),
-    );
+    followPolicyOverrides(parts.delivery, imports.published);
     return { regions: running, standIns: new FailoverStandIns({ ...parts, imports }) };
   },
   open: (parts: { regions: Regions }) => ({
