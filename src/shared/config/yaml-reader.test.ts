@@ -80,6 +80,8 @@ test.each([
   ["a repeated key", "id: a\nid: b", "a.yaml:2:1 is not YAML: keys must be unique"],
   ["two documents", "id: a\n---\nid: b", "several documents"],
   ["an unfilled template", "id: {{ name }}", "put a template's {{ }} in quotes"],
+  ["a Markdown fence", "```yaml\nid: a\n```", "remove the Markdown fences"],
+  ["a no-break space", "id:\u00a0a\nname: b", "a.yaml:1:1 is not YAML: the line has a no-break"],
   ["stray commas", `id: [${",".repeat(10_000)}]`, "is not YAML"],
 ])("YAML with %s is rejected with a specific error", (_name, text, says) => {
   expect(() => parse(text)).toThrow(says);

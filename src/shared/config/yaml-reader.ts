@@ -82,7 +82,7 @@ class YamlSource {
       ) => {
         if (isWarning) return;
         const offset = typeof at === "object" && "offset" in at ? at.offset : [at].flat()[0];
-        this.#fail(offset, `is not YAML: ${message}`);
+        this.#fail(offset, `is not YAML: ${pasteMistakeAt(text, offset) ?? message}`);
       },
     );
     return composer.compose(this.#tokens(text));
@@ -202,4 +202,13 @@ function offsetOf(root: unknown, path: readonly PropertyKey[]): number {
 
 export function unreadableFileError(message: string): MeshError {
   return new MeshError("INVALID_ARGUMENT", message);
+}
+
+/** Explains a syntax error that comes from copying a document out of a web page or a chat. */
+function pasteMistakeAt(text: string, offset = 0): string | undefined {
+  const [line = ""] = text.slice(text.lastIndexOf("\n", offset) + 1).split("\n", 1);
+  if (line.startsWith("```")) return "remove the Markdown fences (```) around the document";
+  if (/(^ *-?|:)\u00a0/.test(line))
+    return "the line has a no-break space (U+00A0); replace it with an ordinary space";
+  return undefined;
 }

@@ -18,7 +18,7 @@ export const MAX_FILES_MIB = (2 * MAX_TOTAL_SPEC_BYTES) / 2 ** 20;
 /** A resource as users write it, or as `weir get` prints it; fields set by the server are ignored. */
 const document = z.strictObject({
   kind: requiredTextField('write "kind: Policy", for example'),
-  name: requiredTextField("write the name of the service"),
+  name: requiredTextField("write the name of the service, namespace or region"),
   namespace: z.string().optional(),
   spec: z.record(z.string(), z.unknown(), { error: "must be a map of the kind's fields" }),
   etag: z.string().default(""),
