@@ -19,6 +19,9 @@ export interface ControlPlaneApi extends ServiceApis {
   close(): void;
 }
 
+/** A client for some of the control plane's services. */
+export type PartialApi<Name extends keyof ServiceApis> = Pick<ControlPlaneApi, Name | "close">;
+
 export type ApiResponse<
   Service extends keyof ServiceApis,
   Method extends keyof ServiceApis[Service],

@@ -1,10 +1,9 @@
-import type { ControlPlaneApi, DrainReport } from "../api/control-plane-api.ts";
+import type { DrainReport, PartialApi } from "../api/control-plane-api.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
 import { isTransient } from "../shared/core/transient-error.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { pause } from "../shared/timing/pause.ts";
 import type { LeaseIdentifier } from "./attach-source.ts";
-import type { ClientDependencies } from "./client-dependencies.ts";
 import type { ConnectionState } from "./connection-loop.ts";
 import type { LocalInstance } from "./local-instance.ts";
 import type { RegistrationView } from "./local-registration.ts";
@@ -26,7 +25,10 @@ export interface DrainContext {
   replacedLease?(key: string): LeaseIdentifier | undefined;
 }
 
-export type DrainDependencies = Pick<ClientDependencies, "clock" | "openApi">;
+export interface DrainDependencies {
+  readonly clock: Clock;
+  readonly openApi: (address: string) => PartialApi<"registry">;
+}
 
 /**
  * Stops new requests to a local instance, and waits until no client uses it or `budgetMs` has elapsed.
@@ -64,7 +66,7 @@ export async function drainInstance(
 class OtherReplicas {
   readonly #plane: DrainContext;
   readonly #openApi: DrainDependencies["openApi"];
-  #told: ControlPlaneApi[] | undefined;
+  #told: PartialApi<"registry">[] | undefined;
 
   constructor(plane: DrainContext, openApi: DrainDependencies["openApi"]) {
     this.#plane = plane;
@@ -89,7 +91,7 @@ class OtherReplicas {
 }
 
 async function ask(
-  api: ControlPlaneApi,
+  api: PartialApi<"registry">,
   lease: LeaseIdentifier,
   deadlineMs: number,
 ): Promise<DrainReport | "refused" | "away"> {

@@ -1,15 +1,8 @@
-import { randomUUID } from "node:crypto";
-import type { MeshIdentity } from "../identity/mesh-identity.ts";
-import { newFastRandom } from "../shared/core/fast-random.ts";
 import type { Log } from "../shared/log/log.ts";
-import { systemNameResolver } from "../shared/network/host-lookup.ts";
-import { systemClock } from "../shared/timing/system-clock.ts";
 import type { ClientDependencies } from "./client-dependencies.ts";
 import type { ControlPlaneAccessSettings } from "./control-plane-access.ts";
+import { createDependenciesWithApi } from "./dependencies-with-api.ts";
 import { connectApi } from "./grpc/api-client.ts";
-import { grpcAttachSource } from "./grpc/attach-client.ts";
-import { grpcWatchSource } from "./grpc/watch-client.ts";
-import { openControlPlaneAccess } from "./open-control-plane-access.ts";
 
 /** @throws MeshError INVALID_ARGUMENT for unusable credentials */
 export function createClientDependencies(
@@ -17,27 +10,5 @@ export function createClientDependencies(
   softwareVersion: string,
   log: Log,
 ): Required<ClientDependencies> {
-  const access = openControlPlaneAccess(settings, systemClock, log);
-  return {
-    softwareVersion,
-    clock: systemClock,
-    random: newFastRandom(Math.floor(Math.random() * 2 ** 32)),
-    log,
-    newId: randomUUID,
-    watchSource: grpcWatchSource(access),
-    attachSource: grpcAttachSource(access),
-    usesListedReplicas: access.usesListedReplicas,
-    onRenewal: (listener) => onRenewal(settings.member, listener),
-    nameResolver: systemNameResolver,
-    openApi: (address) => connectApi(address, access),
-  };
-}
-
-function onRenewal(member: MeshIdentity | undefined, listener: () => void): () => void {
-  if (member === undefined) return () => undefined;
-  let known = member.svids();
-  return member.onChange(() => {
-    if (member.svids() !== known) listener();
-    known = member.svids();
-  });
+  return createDependenciesWithApi(connectApi, settings, softwareVersion, log);
 }

@@ -1,12 +1,14 @@
 /** Connects the runtime to the operating system and the network. Every role starts with `openRuntime` and `openProxy`. */
 
-import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
+import { AGENT_SERVICES } from "../../../api/agent-services.ts";
+import type { PartialApi } from "../../../api/control-plane-api.ts";
 import type { StreamDependencies } from "../../../client/client-dependencies.ts";
+import { createDependenciesWithApi } from "../../../client/dependencies-with-api.ts";
 import { openEndpointFile } from "../../../client/endpoint-file/endpoint-file.ts";
+import { connectServices } from "../../../client/grpc/partial-api-client.ts";
 import type { AgentSnapshotStore } from "../../../client/last-known-good.ts";
 import { chooseOwnAddress } from "../../../client/own-address.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
-import { createClientDependencies } from "../../../client/system-dependencies.ts";
 import { type JoinedIdentity, openJoinedIdentity } from "../../../identity/joined-identity.ts";
 import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
 import { withInboundAddress } from "../../../proxy/inbound-address.ts";
@@ -149,7 +151,7 @@ export interface OpenedProxy {
   readonly workers: Workers | undefined;
   /** For further streams to the control plane. */
   readonly client: StreamDependencies;
-  openApi(address: string): ControlPlaneApi;
+  openApi(address: string): PartialApi<"gateways">;
   /** Prepares a configuration for the proxy, its admin ports and its workers. */
   prepare(plan: ProxyPlan, listeners: AgentListeners, change: ConfigChange): Promise<void>;
 }
@@ -178,7 +180,12 @@ export async function openProxy(
     member,
     program: "agent",
   } as const;
-  const client = createClientDependencies(access, softwareVersion, log);
+  const client = createDependenciesWithApi(
+    (address, channel) => connectServices(AGENT_SERVICES, address, channel),
+    access,
+    softwareVersion,
+    log,
+  );
   const workers = config.workers === 1 ? undefined : await newWorkers(runtime, traits, identity);
   const { pools, ...sending } = await openRequestDependencies(
     config,

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import type { ControlPlaneApi } from "../../../../api/control-plane-api.ts";
+import type { PartialApi } from "../../../../api/control-plane-api.ts";
 import type { DataPlane } from "../../../../proxy/data-plane.ts";
 import type {
   AcmeCertificateState,
@@ -23,7 +23,7 @@ export interface CertificatesOptions {
   readonly softwareVersion: string;
   readonly isJoined: boolean;
   readonly plane: Pick<DataPlane, "table" | "connection">;
-  readonly openApi: (address: string) => ControlPlaneApi;
+  readonly openApi: (address: string) => PartialApi<"gateways">;
   readonly served: PublicCertificates;
   /** Notifies the workers of changed certificates and challenges. */
   readonly onIssued: (issued: AcmeCertificateState) => void;
@@ -114,7 +114,7 @@ function reporter(
   { namespace, service: route }: GatewayRouteRef,
   { plane, openApi }: CertificatesOptions,
 ) {
-  let open: { readonly address: string; readonly api: ControlPlaneApi } | undefined;
+  let open: { readonly address: string; readonly api: PartialApi<"gateways"> } | undefined;
   const close = (): void => {
     open?.api.close();
     open = undefined;
