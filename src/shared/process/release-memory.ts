@@ -22,13 +22,27 @@ const WITH_BACKLOG: HeapLimits = { youngBytes: 32 * 2 ** 20, growthPercent: 100 
 const V8_DEFAULTS: HeapLimits = { youngBytes: Number.POSITIVE_INFINITY, growthPercent: 0 };
 
 /**
+ * Avoids allocations that a proxy would never get back. Call before loading the proxy's code, and call
+ * `releaseStartMemory` and `limitHeapGrowth` after startup.
+ */
+export function limitStartMemory(): void {
+  // The whole request path becomes hot at once. By default, the Maglev compiler's finished jobs then queue up to be freed
+  // on a background thread, and glibc keeps that peak of over 10 MB in the threads' arenas.
+  setFlagsFromString("--no-maglev-destroy-on-background");
+  // V8 never frees Sparkplug's code, so startup is interpreted: `~` matches no function. Unlike toggling `--sparkplug`,
+  // a filter cannot enable a compiler that the user has disabled.
+  setFlagsFromString("--sparkplug-filter=~ --semi-space-growth-factor=1");
+}
+
+/**
  * Frees the memory that only startup needed, about half of the heap, which V8 would retain in a mostly idle process.
- * Takes about 60 ms.
+ * Also resumes the compiler that `limitStartMemory` paused. Takes about 60 ms.
  */
 export function releaseStartMemory(): void {
   setFlagsFromString("--expose-gc");
   const collect: (options: object) => void = runInNewContext("gc");
   collect({ type: "major", execution: "sync", flavor: "last-resort" });
+  setFlagsFromString("--sparkplug-filter=*");
 }
 
 /**

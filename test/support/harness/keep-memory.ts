@@ -4,6 +4,8 @@
  */
 export function releaseStartMemory(): void {}
 
+export function limitStartMemory(): void {}
+
 export function limitHeapGrowth(): void {}
 
 export function limitYoungGeneration(): () => void {

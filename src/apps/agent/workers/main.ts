@@ -16,6 +16,7 @@ import { createProgramLog } from "../../../shared/log/program-log.ts";
 import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { keepNextTickFast } from "../../../shared/process/fast-next-tick.ts";
 import { makePerformanceGlobalFast } from "../../../shared/process/fast-performance-global.ts";
+import { limitStartMemory } from "../../../shared/process/release-memory.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 import { outboundListeners } from "../application/io/outbound-listeners.ts";
@@ -199,6 +200,7 @@ async function start({
 
 keepNextTickFast();
 makePerformanceGlobalFast();
+limitStartMemory();
 // A supervisor may signal all processes; the primary drains before it stops its workers.
 for (const signal of [...STOP_SIGNALS, "SIGHUP", "SIGUSR2"]) process.on(signal, () => undefined);
 process.on("disconnect", () => process.exit(1));
