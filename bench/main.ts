@@ -1,7 +1,9 @@
-/** `npm run bench -- NAME [--json] [--quick | --long] [--rounds N] [--only PART] [--watchers N] [--beside COMMIT]`. */
+/** `npm run bench -- NAME [--json] [--quick | --long] [--rounds N] [--runs N] [--only PART] [--watchers N] [--beside COMMIT]`. */
+
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import type { BenchResult } from "./result.ts";
+import { combineRuns } from "./runs.ts";
 
 interface BenchOptions {
   readonly rounds: number;
@@ -51,7 +53,7 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   xds: async (options) => (await import("./xds/xds.ts")).xds(options),
 };
 
-const USAGE = `usage: npm run bench -- ${Object.keys(BENCHES).join("|")} [--json] [--quick | --long] [--rounds N] [--only PART] [--watchers N] [--beside COMMIT]`;
+const USAGE = `usage: npm run bench -- ${Object.keys(BENCHES).join("|")} [--json] [--quick | --long] [--rounds N] [--runs N] [--only PART] [--watchers N] [--beside COMMIT]`;
 
 /** Rounds over which medians are taken with `--long`, and always by benches whose rounds are short. */
 const LONG_ROUNDS = 21;
@@ -105,6 +107,7 @@ async function main(): Promise<number> {
     options: {
       json: { type: "boolean", default: false },
       rounds: { type: "string" },
+      runs: { type: "string", default: "1" },
       only: { type: "string", default: "" },
       quick: { type: "boolean", default: false },
       long: { type: "boolean", default: false },
@@ -124,19 +127,28 @@ async function main(): Promise<number> {
   const watchers = Number(values.watchers);
   if (!Number.isInteger(rounds) || rounds < 1) return refuse("--rounds needs a number from 1");
   if (!Number.isInteger(watchers) || watchers < 0) return refuse("--watchers needs a number");
+  if (!/^[1-9]\d*$/.test(values.runs)) return refuse("--runs needs a number from 1");
   const say = progress();
-  say(`bench ${name}`);
-  const { figures, peers } = await bench({ rounds, only, quick, long, watchers, beside, say });
-  if (values.json) {
-    process.stdout.write(
-      `${JSON.stringify({ name, cores: availableParallelism(), figures, peers })}\n`,
-    );
-  } else {
-    for (const [figure, value] of Object.entries({ ...figures, ...peers })) {
-      process.stdout.write(`${figure.padEnd(34)} ${value}\n`);
-    }
+  const results: BenchResult[] = [];
+  while (results.length < Number(values.runs)) {
+    say(`bench ${name}, run ${results.length + 1} of ${values.runs}`);
+    results.push(await bench({ rounds, only, quick, long, watchers, beside, say }));
   }
+  print(name, results, values.json);
   return 0;
+}
+
+function print(name: string, results: readonly BenchResult[], isJson: boolean): void {
+  const { figures, peers, ranges } = combineRuns(results);
+  if (isJson) {
+    const cores = availableParallelism();
+    process.stdout.write(`${JSON.stringify({ name, cores, figures, peers, ranges })}\n`);
+    return;
+  }
+  for (const [figure, value] of Object.entries({ ...figures, ...peers })) {
+    const range = ranges[figure] === undefined ? "" : ` (${ranges[figure].join(" to ")})`;
+    process.stdout.write(`${figure.padEnd(34)} ${value}${range}\n`);
+  }
 }
 
 // Through `exit`, whose listeners end what was started.

@@ -1,4 +1,5 @@
 /** Starts and ends the processes of a bench. */
+
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { connect } from "node:net";
@@ -7,6 +8,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { freePort } from "../test/support/harness/free-port.ts";
 import { waitUntil } from "../test/support/harness/wait-until.ts";
+import { ensureProgramBundle } from "../test/support/programs/built-program.ts";
 
 /** Java, and Node under valgrind, start slowly on a busy machine. */
 const START_TIMEOUT_MS = 180_000;
@@ -40,7 +42,7 @@ export async function startWeirServer(flags: readonly string[] = []): Promise<Se
   const address = `127.0.0.1:${await freePort()}`;
   const admin = `127.0.0.1:${await freePort()}`;
   const state = mkdtempSync(join(tmpdir(), "weir-bench-state-"));
-  const args = [pathOf("../src/apps/cli/main.ts"), "server", "--listen", address, "--admin", admin];
+  const args = [ensureProgramBundle(), "server", "--listen", address, "--admin", admin];
   args.push("--state-dir", state, "--settle-after", "0s", ...flags);
   const server = await start(
     "the weir server",

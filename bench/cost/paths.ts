@@ -1,9 +1,11 @@
 /** The request paths whose cost can be measured. */
+
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { openSite, weirGateway } from "../gateway/gateway.ts";
 import { floorRelay } from "../proxy/node.ts";
-import { HOST, type Launch, type ProxySubject } from "../proxy/subject.ts";
+import type { Launch, ProxySubject } from "../proxy/subject.ts";
+import { variedMessages } from "../proxy/varied-requests.ts";
 import { sidecarFor } from "../proxy/weir.ts";
 import type { Traffic } from "./counted-load.ts";
 
@@ -15,21 +17,18 @@ export interface RequestPath extends Traffic {
 
 export function agentPath(): RequestPath {
   return {
-    requests: [`GET / HTTP/1.1\r\nhost: ${HOST}\r\nuser-agent: bench\r\naccept: */*\r\n\r\n`],
+    requests: variedMessages(),
     weir: (program, launch) => sidecarFor("http1", { program, ...launch }),
     floor: floorRelay,
   };
 }
 
 export async function gatewayPath(directory: string): Promise<RequestPath> {
-  const { site, tokens, ca } = await openSite(directory);
+  const { site, requests, ca } = await openSite(directory);
   const { cert, key } = site.certificate;
   return {
     ca,
-    requests: tokens.map(
-      (token) =>
-        `GET / HTTP/1.1\r\nHost: shop.example.com\r\nAuthorization: Bearer ${token}\r\n\r\n`,
-    ),
+    requests,
     weir: (program, launch) =>
       weirGateway("weir", site, mkdtempSync(join(directory, "gateway-")), { program, ...launch }),
     floor: (launch) => floorRelay(launch, ["--cert", cert, "--key", key]),

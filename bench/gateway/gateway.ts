@@ -16,11 +16,25 @@ import { startBackends } from "../proxy/backends.ts";
 import { loadRound } from "../proxy/load.ts";
 import { MAIN } from "../proxy/loads.ts";
 import type { ProxyOptions } from "../proxy/proxy.ts";
-import { addRound, type Contestant, type Figures, inTurn, withProxies } from "../proxy/rounds.ts";
-import { type Launch, nodeCommand, type ProxySubject } from "../proxy/subject.ts";
+import {
+  addRound,
+  type Contestant,
+  type Figures,
+  inTurn,
+  type Round,
+  withProxies,
+} from "../proxy/rounds.ts";
+import {
+  type Launch,
+  nodeCommand,
+  type ProxySubject,
+  type RunningProxy,
+} from "../proxy/subject.ts";
+import { variedMessages } from "../proxy/varied-requests.ts";
 import { instance, startAgent } from "../proxy/weir.ts";
 import type { BenchResult } from "../result.ts";
 import { envoyGateway, PER_SECOND, type Site } from "./envoy-gateway.ts";
+import { Visitors } from "./visitors.ts";
 
 const USERS = 1_000;
 
@@ -32,26 +46,10 @@ const WARM_UPS = 3;
 
 const WEIR = ensureProgramBundle();
 
-/** One user after the other. The requests are made once, so that wrk has little to do. */
-function script(tokens: readonly string[]): string {
-  return `
-local tokens, requests, turn = { "${tokens.join('", "')}" }, {}, 0
-function init()
-  for i, token in ipairs(tokens) do
-    requests[i] = wrk.format(nil, "/", { Host = "shop.example.com", Authorization = "Bearer " .. token })
-  end
-end
-function request()
-  turn = turn % #requests + 1
-  return requests[turn]
-end
-`;
-}
-
 interface OpenSite {
   readonly site: Site;
-  /** One valid token for each user. */
-  readonly tokens: readonly string[];
+  /** Varied requests, with the valid tokens of all users in turn. */
+  readonly requests: readonly string[];
   readonly wrongToken: string;
   readonly ca: Buffer;
 }
@@ -64,39 +62,45 @@ export async function openSite(directory: string): Promise<OpenSite> {
   );
   const site = { keys: await aKeyServer([key.jwk]), certificate: new TestCa(directory).issue({}) };
   const ca = readFileSync(join(directory, "test-ca.crt"));
-  return { site, tokens, wrongToken: await key.sign({ aud: "other" }), ca };
+  const requests = variedMessages("shop.example.com", tokens);
+  return { site, requests, wrongToken: await key.sign({ aud: "other" }), ca };
 }
 
-export async function gateway({ rounds, say }: ProxyOptions): Promise<BenchResult> {
+export async function gateway({ rounds, only, say }: ProxyOptions): Promise<BenchResult> {
   say("starting backends and proxies; the first run fetches Envoy");
   const directory = mkdtempSync(join(tmpdir(), "weir-bench-gateway-"));
-  const { site, tokens, wrongToken, ca } = await openSite(directory);
-  const load = { ...MAIN, isTls: true, script: join(directory, "requests.lua") };
-  writeFileSync(load.script, script(tokens));
+  const { site, requests, wrongToken, ca } = await openSite(directory);
+  const load = { ...MAIN, isTls: true, requests };
   const backends = await startBackends();
   const subjects = [
     weirGateway("weir", site, directory),
     weirGateway("no_filters", site, directory),
     envoyGateway(site),
-  ];
+  ].filter(({ name }) => name === "weir" || name.includes(only));
   const [figures, peers]: [Figures, Figures] = [{}, {}];
   try {
-    const medians = await withProxies(subjects, backends.addresses, async (contestants) => {
+    await withProxies(subjects, backends.addresses, async (contestants) => {
       await checkGuards(contestants, ca, wrongToken);
-      return inTurn(contestants, (proxy) => loadRound(proxy, load, ROUND_SECONDS), {
-        warmUps: WARM_UPS,
-        name: "",
-        rounds,
-        say,
-      });
+      const visitors = new Map(
+        contestants.map(({ proxy }) => [proxy, new Visitors(proxy.address, requests, ca)]),
+      );
+      const run = (proxy: RunningProxy, isCounted: boolean): Promise<Round> =>
+        (visitors.get(proxy) as Visitors).during(
+          () => loadRound(proxy, load, ROUND_SECONDS),
+          isCounted,
+        );
+      const medians = await inTurn(contestants, run, { warmUps: WARM_UPS, name: "", rounds, say });
+      const own = medians.get("weir") as Round;
+      for (const { name, proxy } of contestants) {
+        const measured = medians.get(name) as Round;
+        const [into, prefix] = measured === own ? [figures, ""] : [peers, `${name}_`];
+        addRound(into, prefix, "", measured);
+        visitors.get(proxy)?.addFigures(into, prefix);
+        if (measured === own) continue;
+        figures[`ratio_${name}`] = round(own.requestsPerSecond / measured.requestsPerSecond);
+        figures[`p99_ratio_${name}`] = round(own.p99Ms / measured.p99Ms);
+      }
     });
-    const rate = (name: string): number => medians.get(name)?.requestsPerSecond ?? 0;
-    figures["ratio_envoy"] = round(rate("weir") / rate("envoy"));
-    figures["ratio_no_filters"] = round(rate("weir") / rate("no_filters"));
-    for (const [name, measured] of medians) {
-      if (name === "weir") addRound(figures, "", "", measured);
-      else addRound(peers, `${name}_`, "", measured);
-    }
   } finally {
     site.keys.stop();
     await backends.stop();

@@ -1,6 +1,6 @@
 /** Eight services with mutual TLS at an ordinary load: one agent beside eight Envoys; see README.md. */
 import { readFileSync, rmSync } from "node:fs";
-import { builtPackage } from "../built-package.ts";
+import { builtCommand } from "../built-package.ts";
 import { median, round } from "../median.ts";
 import { allThreadsMs } from "../processes.ts";
 import { startBackends } from "../proxy/backends.ts";
@@ -21,7 +21,7 @@ interface MachineOptions {
 
 export async function machine({ rounds, say }: MachineOptions): Promise<BenchResult> {
   say("building the package; the first run fetches Envoy");
-  const [home, backend] = [builtPackage(), await startBackends(1)];
+  const [home, backend] = [builtCommand(), await startBackends(1)];
   const rings: Ring[] = [];
   try {
     for (const start of [weirRing, envoyRing])

@@ -1,13 +1,13 @@
 /** Compares two agents with mutual TLS between them with two Envoys and two HAProxies; see README.md. */
 import { rmSync } from "node:fs";
-import { builtPackage } from "../built-package.ts";
+import { builtCommand } from "../built-package.ts";
 import { round } from "../median.ts";
-import { type Backends, BODY_BYTES, startBackends } from "../proxy/backends.ts";
-import { startHttp2Backends } from "../proxy/h2-backends.ts";
-import { h2loadRound } from "../proxy/h2load.ts";
+import { type Backends, startBackends } from "../proxy/backends.ts";
 import { loadRound } from "../proxy/load.ts";
+import { LARGE_RESPONSES, type Load, MAIN } from "../proxy/loads.ts";
 import { addRound, type Figures, inTurn, type Round, withProxies } from "../proxy/rounds.ts";
 import type { RunningProxy } from "../proxy/subject.ts";
+import { variedHttp2Round } from "../proxy/varied-h2.ts";
 import type { BenchResult } from "../result.ts";
 import { type AgentPair, startAgentPair } from "./agents.ts";
 import { certificates } from "./certificates.ts";
@@ -27,25 +27,24 @@ interface Part {
   readonly loads: Readonly<Record<string, (proxy: RunningProxy) => Promise<Round>>>;
 }
 
-const wrk = (path: string) => (proxy: RunningProxy) =>
-  loadRound(proxy, { name: "", path, uploadBytes: 0, idleConnections: 0, connections: 64 }, 1);
+const wrk = (load: Load) => (proxy: RunningProxy) => loadRound(proxy, load, 1);
 
 const PARTS: readonly Part[] = [
   {
     protocol: "http1",
     startBackend: () => startBackends(1),
-    loads: { h1: wrk("/"), "64k": wrk("/64k") },
+    loads: { h1: wrk(MAIN), "64k": wrk(LARGE_RESPONSES) },
   },
   {
     protocol: "http2",
-    startBackend: () => startHttp2Backends({ count: 1, bodyBytes: BODY_BYTES }),
-    loads: { h2: (proxy) => h2loadRound(proxy, ["/"], { connections: 8, streams: 8 }) },
+    startBackend: () => startBackends(1, true),
+    loads: { h2: (proxy) => variedHttp2Round(proxy, { connections: 8 }) },
   },
 ];
 
 export async function mtls(options: MtlsOptions): Promise<BenchResult> {
   options.say("building the package; the first run fetches Envoy");
-  const home = builtPackage();
+  const home = builtCommand();
   const result = { figures: {}, peers: {} };
   try {
     if ("memory".includes(options.only)) Object.assign(result.figures, await memory(home));

@@ -1,4 +1,5 @@
 /** Two Envoys and two HAProxies with mutual TLS between them, with certificates of the form that Weir issues. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Svid } from "../../src/identity/mesh-identity.ts";
@@ -7,9 +8,10 @@ import { freePort } from "../../test/support/harness/free-port.ts";
 import { testAuthority } from "../../test/support/identity/test-identity.ts";
 import { EXTENSIONS, SPEAKS_HTTP2, startEnvoy } from "../proxy/envoy.ts";
 import { startHaproxy } from "../proxy/haproxy.ts";
+import { floorRelay } from "../proxy/node.ts";
 import type { ProxySubject, RunningProxy } from "../proxy/subject.ts";
 
-/** @param folder for their files */
+/** For TCP, a pair of floor relays is added. @param folder for their files */
 export async function peerPairs(folder: string, protocol: Protocol): Promise<ProxySubject[]> {
   const [isHttp2, isTcp] = [protocol === "http2", protocol === "tcp"];
   const authority = await testAuthority();
@@ -56,7 +58,18 @@ export async function peerPairs(folder: string, protocol: Protocol): Promise<Pro
       );
     },
   };
-  return [envoy, haproxy];
+  const relay = (name: string, { cert, key }: Svid, ...flags: string[]): ProxySubject => {
+    const pem = file(name, cert + key);
+    return floorRelay({}, ["--cert", pem, "--key", pem, "--ca", ca, ...flags]);
+  };
+  const floor: ProxySubject = {
+    name: "floor",
+    async start(backends) {
+      const second = await relay("echo.pem", echo).start(backends);
+      return pair(await relay("web.pem", web, "--dials").start([second.address]), second);
+    },
+  };
+  return isTcp ? [envoy, haproxy, floor] : [envoy, haproxy];
 }
 
 export function pair(first: RunningProxy, second: RunningProxy): RunningProxy {

@@ -16,12 +16,12 @@ export interface Backends {
 }
 
 /** @throws Error that names the package to install. */
-export async function startBackends(count = BACKENDS): Promise<Backends> {
+export async function startBackends(count = BACKENDS, isHttp2 = false): Promise<Backends> {
   if (findNginx() === undefined)
     throw new Error("nginx is not installed; try: apt-get install nginx-light");
   const servers: Nginx[] = [];
   for (let i = 0; i < count; i++)
-    servers.push(await startNginx({ name: `backend-${i}`, bodyBytes: BODY_BYTES }));
+    servers.push(await startNginx({ name: `backend-${i}`, bodyBytes: BODY_BYTES, isHttp2 }));
   return {
     addresses: servers.map(({ port }) => `127.0.0.1:${port}`),
     async stop() {

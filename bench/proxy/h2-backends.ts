@@ -1,5 +1,5 @@
 /** Plaintext HTTP/2 servers. nghttpd takes a third of nginx's processor time for an answer. */
-import { existsSync, linkSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../../test/support/harness/free-port.ts";
@@ -7,15 +7,6 @@ import { type Server, startProgram } from "../processes.ts";
 import { BACKENDS, type Backends, BODY_BYTES } from "./backends.ts";
 
 const BINARIES = ["/usr/sbin/nghttpd", "/usr/bin/nghttpd", "/opt/homebrew/bin/nghttpd"];
-
-/** So many that no proxy still remembers a header block when it is repeated. */
-const PATHS = 20_000;
-
-/** All paths that the backends answer with 200, except `/`. */
-export const VARIED_PATHS: readonly string[] = Array.from(
-  { length: PATHS },
-  (_, index) => `/item-${index}`,
-);
 
 /** @throws Error that names the package to install. */
 export async function startHttp2Backends(
@@ -28,7 +19,6 @@ export async function startHttp2Backends(
   const folder = mkdtempSync(join(tmpdir(), "weir-bench-nghttpd-"));
   const index = join(folder, "index.html");
   writeFileSync(index, ".".repeat(bodyBytes));
-  for (const path of VARIED_PATHS) linkSync(index, join(folder, path));
   const servers: Server[] = [];
   for (let i = 0; i < count; i++) {
     const port = await freePort();

@@ -14,6 +14,13 @@ export const haproxy: ProxySubject = {
   start: async (backends) => startHaproxy(backends, [await freePort()], "roundrobin"),
 };
 
+/** Its frontend detects HTTP/2, but for the backends it must be configured. */
+export const haproxyHttp2: ProxySubject = {
+  name: "haproxy",
+  start: async (backends) =>
+    startHaproxy(backends, [await freePort()], "roundrobin", { server: "proto h2" }),
+};
+
 /** Further words for these lines, and a further line of each frontend. */
 interface MoreOptions {
   readonly bind?: string;

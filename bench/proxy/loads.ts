@@ -1,9 +1,11 @@
 /** The kinds of load for the proxy bench. */
-import { mkdtempSync, writeFileSync } from "node:fs";
+
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { HOST } from "./subject.ts";
+import { variedMessages } from "./varied-requests.ts";
 
 /** Enough to keep a proxy busy; with 32, it is idle for a tenth of the time. */
 const CONNECTIONS = 64;
@@ -11,32 +13,44 @@ const CONNECTIONS = 64;
 export interface Load {
   /** Suffix of the figures' names; `""` for the main load. */
   readonly name: string;
-  readonly path: string;
-  /** Size of each request's body. */
-  readonly uploadBytes: number;
+  /** Complete HTTP/1.1 messages, which are sent in turn. */
+  readonly requests: readonly string[];
   /** Additional connections with rare requests. */
   readonly idleConnections: number;
   /** Each of them asks without a pause. */
   readonly connections: number;
-  /** A script of wrk that makes the requests. */
+  /** A wrk script that replaces `requests`. */
   readonly script?: string;
   readonly isTls?: boolean;
 }
 
 export const MAIN: Load = {
   name: "",
-  path: "/",
-  uploadBytes: 0,
+  requests: variedMessages(),
   idleConnections: 0,
   connections: CONNECTIONS,
 };
 
 const LARGE_BYTES = 64 * 1_024;
 
+export const LARGE_RESPONSES: Load = {
+  ...MAIN,
+  name: "64k_answers",
+  requests: MAIN.requests.flatMap((one) =>
+    one.startsWith("GET") ? one.replace("/", "/64k?") : [],
+  ),
+};
+
+/** A few different uploads are enough, because their bodies dominate the cost. */
+const LARGE_UPLOADS = MAIN.requests
+  .filter((one) => one.startsWith("POST"))
+  .slice(0, 31)
+  .map((one) => one.replace(/\d+\r\n\r\n.*/, `${LARGE_BYTES}\r\n\r\n${"x".repeat(LARGE_BYTES)}`));
+
 export const LOADS: readonly Load[] = [
   MAIN,
-  { ...MAIN, name: "64k_answers", path: "/64k" },
-  { ...MAIN, name: "64k_uploads", uploadBytes: LARGE_BYTES },
+  LARGE_RESPONSES,
+  { ...MAIN, name: "64k_uploads", requests: LARGE_UPLOADS },
   { ...MAIN, name: "1000_idle", idleConnections: 1_000 },
   // Without a queue, the latency is what the way itself takes.
   { ...MAIN, name: "1_connection", connections: 1 },
@@ -46,24 +60,41 @@ export const LOADS: readonly Load[] = [
 const THREADS = 2;
 
 export function wrkArguments(
-  { path, uploadBytes, connections, script, isTls }: Load,
+  { requests, connections, script = scriptFor(requests), isTls }: Load,
   address: string,
 ): string[] {
   const threads = Math.min(THREADS, connections);
   const args = [`-t${threads}`, `-c${connections}`, "-H", `Host: ${HOST}`];
-  if (uploadBytes > 0) args.push("-s", uploadScript(uploadBytes));
-  if (script !== undefined) args.push("-s", script);
-  return [...args, `${isTls ? "https" : "http"}://${address}${path}`];
+  return [...args, "-s", script, `${isTls ? "https" : "http"}://${address}/`];
 }
 
-const scripts = new Map<number, string>();
+const scripts = new Map<readonly string[], string>();
 
-function uploadScript(bytes: number): string {
-  const known = scripts.get(bytes);
+/** Writes a wrk script that only hands out prepared requests. Each thread starts at a different one. */
+function scriptFor(requests: readonly string[]): string {
+  const known = scripts.get(requests);
   if (known !== undefined) return known;
-  const file = join(mkdtempSync(join(tmpdir(), "weir-bench-wrk-")), "upload.lua");
-  writeFileSync(file, `wrk.method = "POST"\nwrk.body = string.rep("x", ${bytes})\n`);
-  scripts.set(bytes, file);
+  const folder = mkdtempSync(join(tmpdir(), "weir-bench-wrk-"));
+  process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
+  const [file, data] = [join(folder, "requests.lua"), join(folder, "requests")];
+  writeFileSync(data, requests.map((one) => `${one.length}\n${one}`).join(""));
+  const script = `
+local requests, threads = {}, 0
+function setup(thread)
+  thread:set("turn", threads * ${Math.floor(requests.length / THREADS)})
+  threads = threads + 1
+end
+function init()
+  local file = assert(io.open(${JSON.stringify(data)}, "rb"))
+  for length in file:lines() do requests[#requests + 1] = file:read(tonumber(length)) end
+end
+function request()
+  turn = turn % #requests + 1
+  return requests[turn]
+end
+`;
+  writeFileSync(file, script);
+  scripts.set(requests, file);
   return file;
 }
 

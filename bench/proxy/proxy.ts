@@ -49,7 +49,9 @@ export async function proxy(options: ProxyOptions): Promise<BenchResult> {
     await withProxies([weirSidecar, ...wanted], backends.addresses, async (contestants) => {
       for (const load of LOADS) {
         // The main load runs on all proxies, the others only on Weir and Envoy.
-        const those = load.name === "" ? contestants : contestants.filter(isCompared);
+        const those =
+          load.name === "" ? contestants : contestants.filter((one) => isCompared(one, load));
+        if (load.name !== "" && those.length === 1) continue;
         const rounds = await measure(those, load, options);
         addFigures(figures, peers, load, rounds);
       }
@@ -60,8 +62,10 @@ export async function proxy(options: ProxyOptions): Promise<BenchResult> {
   return { figures, peers };
 }
 
-function isCompared({ name }: Contestant): boolean {
-  return [weirSidecar.name, envoy.name, weirInbound.name].includes(name);
+function isCompared({ name }: Contestant, { connections }: Load): boolean {
+  return name === weirInbound.name
+    ? connections === 1
+    : [weirSidecar.name, envoy.name].includes(name);
 }
 
 async function measure(
@@ -72,7 +76,7 @@ async function measure(
   const closers = await Promise.all(
     contestants.map(({ proxy }) => openIdle(proxy.address, load.idleConnections)),
   );
-  const about = { name: load.name, rounds, say };
+  const about = { name: load.name, rounds, say, ...(load.name !== "" && { warmUps: 1 }) };
   const seconds = long ? ROUND_SECONDS : 1;
   const medians = await inTurn(contestants, (proxy) => loadRound(proxy, load, seconds), about);
   for (const close of closers) close();
@@ -91,10 +95,13 @@ function addFigures(
   for (const [name, theirs] of rounds) {
     if (theirs === own) continue;
     figures[`ratio_${name}${suffix}`] = round(own.requestsPerSecond / theirs.requestsPerSecond);
+    figures[`cpu_ratio_${name}${suffix}`] = round(theirs.cpuUs / own.cpuUs);
     addRound(peers, `${name}_`, suffix, theirs);
   }
   const [floor, goal] = [rounds.get("floor"), rounds.get(haproxy.name)];
-  if (floor !== undefined && goal !== undefined)
+  if (floor !== undefined && goal !== undefined) {
+    peers["floor_cpu_ratio_haproxy"] = round(goal.cpuUs / floor.cpuUs);
     peers["floor_ratio_haproxy"] = round(floor.requestsPerSecond / goal.requestsPerSecond);
+  }
   addRound(figures, "", suffix, own);
 }

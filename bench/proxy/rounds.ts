@@ -43,7 +43,7 @@ export async function withProxies<T>(
 /** @param load runs one round. @returns the medians of each proxy by name. */
 export async function inTurn(
   contestants: readonly Contestant[],
-  load: (proxy: RunningProxy) => Promise<Round>,
+  load: (proxy: RunningProxy, isCounted: boolean) => Promise<Round>,
   {
     name,
     rounds,
@@ -54,14 +54,21 @@ export async function inTurn(
   const seen = new Map(contestants.map((contestant) => [contestant.name, [] as Round[]]));
   for (let number = -warmUps; number < rounds; number++) {
     if (number < 0) say(`${name} warm-up ${number + warmUps + 1} of ${warmUps}`.trim());
-    for (const contestant of contestants) {
-      const figures = await load(contestant.proxy);
+    for (const contestant of takingPart(contestants, number)) {
+      const figures = await load(contestant.proxy, number >= 0);
       if (number < 0) continue;
       seen.get(contestant.name)?.push(figures);
       say(`${name} ${number + 1} of ${rounds} ${contestant.name}: ${describe(figures)}`.trim());
     }
   }
   return new Map([...seen].map(([contestant, all]) => [contestant, mediansOf(all)]));
+}
+
+/** Proxies without a just-in-time compiler need only the last warm-up round. Warm-ups have negative numbers. */
+export function takingPart(contestants: readonly Contestant[], number: number): Contestant[] {
+  return contestants.filter(
+    ({ name }) => number >= -1 || !["envoy", "haproxy", "nginx"].includes(name),
+  );
 }
 
 /** Adds a round under the names that all proxy benches use. */

@@ -1,11 +1,13 @@
 /** The sidecar, one `weir agent` with a real control plane. */
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Protocol } from "../../src/shared/core/instance.ts";
 import { freePort } from "../../test/support/harness/free-port.ts";
+import { ensureProgramBundle } from "../../test/support/programs/built-program.ts";
 import { sendRequestTo } from "../../test/support/proxy/http-client.ts";
-import { pathOf, type Server, startProgram, startWeirServer } from "../processes.ts";
+import { type Server, startProgram, startWeirServer } from "../processes.ts";
 import type { Backend } from "./backends.ts";
 import { relaysHttp2 } from "./http2-client.ts";
 import { HOST, type Launch, nodeCommand, type ProxySubject, type RunningProxy } from "./subject.ts";
@@ -17,7 +19,7 @@ export const weirHttp2 = sidecarFor("http2");
 export const weirGrpc = sidecarFor("grpc");
 
 interface AgentOptions extends Launch {
-  /** Default: the sources. */
+  /** Default: the bundle of the current sources. */
   readonly program?: string;
   readonly flags?: readonly string[];
 }
@@ -85,7 +87,7 @@ export async function startAgent(
   controlPlane: string,
   instances: readonly object[],
   protocol: Protocol,
-  { program = pathOf("../src/apps/cli/main.ts"), flags = [], ...launch }: AgentOptions = {},
+  { program = ensureProgramBundle(), flags = [], ...launch }: AgentOptions = {},
 ): Promise<Server> {
   const address = `127.0.0.1:${await freePort()}`;
   const admin = `127.0.0.1:${await freePort()}`;

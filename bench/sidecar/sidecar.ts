@@ -7,7 +7,7 @@ import { startBackends } from "../proxy/backends.ts";
 import { envoy } from "../proxy/envoy.ts";
 import { haproxy } from "../proxy/haproxy.ts";
 import { floorRelay } from "../proxy/node.ts";
-import { type Contestant, withProxies } from "../proxy/rounds.ts";
+import { type Contestant, takingPart, withProxies } from "../proxy/rounds.ts";
 import { sidecarFor } from "../proxy/weir.ts";
 import type { BenchResult } from "../result.ts";
 import { steadyLoad } from "./steady-load.ts";
@@ -41,19 +41,19 @@ async function measure(
   contestants: readonly Contestant[],
   { rounds, say }: SidecarOptions,
 ): Promise<BenchResult> {
-  const costs = contestants.map((): number[] => []);
+  const costs = new Map(contestants.map(({ name }) => [name, [] as number[]]));
   for (let number = -WARM_UPS; number < rounds; number++) {
-    for (const [i, { name, proxy }] of contestants.entries()) {
+    for (const { name, proxy } of takingPart(contestants, number)) {
       const before = allThreadsMs(proxy.pid);
       const requests = await steadyLoad([proxy], PER_SECOND, ROUND_SECONDS);
       const cpuUs = ((allThreadsMs(proxy.pid) - before) / requests) * 1_000;
-      if (number >= 0) costs[i]?.push(cpuUs);
+      if (number >= 0) costs.get(name)?.push(cpuUs);
       say(
         `${number < 0 ? "warm-up" : `${number + 1} of ${rounds}`} ${name}: ${cpuUs.toFixed(1)} us`,
       );
     }
   }
-  const [cpu = 0, envoyCpu = 0, haproxyCpu = 0, floorCpu = 0] = costs.map((all) =>
+  const [cpu = 0, envoyCpu = 0, haproxyCpu = 0, floorCpu = 0] = [...costs.values()].map((all) =>
     round(median(all)),
   );
   const [rss = 0, envoyRss = 0, haproxyRss = 0] = contestants.map(({ proxy }) =>

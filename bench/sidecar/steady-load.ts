@@ -1,10 +1,14 @@
 /** Requests at even intervals, one at a time on each connection, as most sidecars get them. */
+
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { splitHostPort } from "../../src/shared/core/host-port.ts";
 import { HOST } from "../proxy/subject.ts";
+import { variedMessages } from "../proxy/varied-requests.ts";
 
 const CONNECTIONS = 16;
+
+const MESSAGES = variedMessages();
 
 export interface Target {
   readonly address: string;
@@ -17,14 +21,13 @@ export async function steadyLoad(
   perSecond: number,
   seconds: number,
 ): Promise<number> {
-  const requests = new Map(
+  const hosts = new Map(
     Array.from({ length: CONNECTIONS }, (_, i) => {
       const { address, host = HOST } = targets[i % targets.length] as Target;
-      const request = `GET / HTTP/1.1\r\nhost: ${host}\r\nuser-agent: bench\r\naccept: */*\r\n\r\n`;
-      return [connect({ ...splitHostPort(address), noDelay: true }), request];
+      return [connect({ ...splitHostPort(address), noDelay: true }), host];
     }),
   );
-  const sockets = [...requests.keys()];
+  const sockets = [...hosts.keys()];
   await Promise.all(sockets.map((socket) => once(socket, "connect")));
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const free = [...sockets];
@@ -42,7 +45,9 @@ export async function steadyLoad(
   const timer = setInterval(() => {
     const due = Math.min(total, ((performance.now() - startedAtMs) * perSecond) / 1_000);
     for (const socket of free.splice(0, Math.max(0, Math.ceil(due - sent)))) {
-      socket.write(requests.get(socket) ?? "");
+      socket.write(
+        MESSAGES[sent % MESSAGES.length]?.replace(HOST, hosts.get(socket) ?? HOST) ?? "",
+      );
       sent++;
     }
   }, 1);

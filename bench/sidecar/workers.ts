@@ -1,17 +1,19 @@
 /** An agent with two processes beside one with one, at saturation; see README.md. */
+
 import { readFileSync } from "node:fs";
 import { ensureProgramBundle } from "../../test/support/programs/built-program.ts";
 import { median, round } from "../median.ts";
 import { cpuMs } from "../processes.ts";
 import { startBackends } from "../proxy/backends.ts";
 import { loadRound } from "../proxy/load.ts";
+import { MAIN } from "../proxy/loads.ts";
 import { inTurn, type Round, withProxies } from "../proxy/rounds.ts";
 import type { RunningProxy } from "../proxy/subject.ts";
 import { sidecarFor } from "../proxy/weir.ts";
 import type { BenchResult } from "../result.ts";
 
 /** The kernel spreads connections by a hash, so few of them would not be spread evenly. */
-const LOAD = { name: "", path: "/", uploadBytes: 0, idleConnections: 0, connections: 256 };
+const LOAD = { ...MAIN, connections: 256 };
 
 export async function workers({
   rounds,

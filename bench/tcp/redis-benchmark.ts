@@ -5,7 +5,7 @@ import { CONNECTIONS, ROUND_TIMEOUT_MS, type Work, type Workload } from "./workl
 
 /** SET commands without pipelining, so that each command is one round trip. */
 export async function startRedisBenchmark(isQuick: boolean): Promise<Workload> {
-  return { ...(await startRedis()), run: (port) => redisBenchmark(port, isQuick ? 2_000 : 30_000) };
+  return { ...(await startRedis()), run: (port) => redisBenchmark(port, isQuick ? 2_000 : 15_000) };
 }
 
 async function redisBenchmark(port: number, units: number): Promise<Work> {

@@ -43,10 +43,9 @@ export async function throughputRatios(
     sidecarFor("http1", { program: join(built, "dist/apps/cli/main.js") }),
     { ...sidecarFor("http1", { program: release.main }), name: WITHOUT_OUTCOMES },
   ];
-  const load = { ...MAIN, path: "/api/v1/orders/12345?page=2" };
   try {
     const medians = await withProxies(subjects, backends, (proxies) =>
-      inTurn(proxies, (proxy) => loadRound(proxy, load), { name: "outcomes", ...about }),
+      inTurn(proxies, (proxy) => loadRound(proxy, MAIN), { name: "outcomes", ...about }),
     );
     const [own, former] = subjects.map(({ name }) => medians.get(name));
     if (own === undefined || former === undefined) throw new Error("a proxy is missing");

@@ -1,0 +1,7 @@
+module weir.dev/bench/h2-client
+
+go 1.26.0
+
+require golang.org/x/net v0.65.0
+
+require golang.org/x/text v0.45.0 // indirect
