@@ -9,7 +9,6 @@ import { openEndpointSocket, type PoolTlsSupport } from "./endpoint-socket.ts";
 import { resetSocket } from "./reset-socket.ts";
 import { mustAwaitDrain, writeBorrowedBytes } from "./socket-writer.ts";
 import { isPortConflict, SourcePorts } from "./source-ports.ts";
-import { WriteBatch } from "./write-batch.ts";
 
 /** The current user of an endpoint connection, which receives the connection's events. */
 export interface ConnectionUser {
@@ -70,12 +69,8 @@ const HANDSHAKE_FACTOR = 4;
  */
 const STREAM_AFTER_MS = 5_000;
 
-const BATCH = new WriteBatch();
-
 /** Ports belong to the machine, so all pools share them. */
 const SOURCE_PORTS = new SourcePorts();
-
-const NOTHING = Buffer.alloc(0);
 
 interface ConnectionWay {
   /** Needed for targets with TLS. */
@@ -118,10 +113,6 @@ export class EndpointConnection implements RequestCarrier {
   #error: Error | undefined;
   /** True until the connection has opened or was destroyed. */
   #wantsSocket = true;
-  /** True for a multiplexed stream, which needs no write batching because its connection already batches. */
-  readonly #isShared: boolean;
-  /** A request head that waits in the write batch. It must be sent before any other bytes. */
-  #deferredHead = "";
 
   constructor(
     target: AttemptTarget,
@@ -130,7 +121,6 @@ export class EndpointConnection implements RequestCarrier {
     way: ConnectionWay = {},
   ) {
     this.#owner = owner;
-    this.#isShared = way.stream !== undefined;
     const { sourceAddress } = target;
     const localPort = sourceAddress === undefined ? 0 : SOURCE_PORTS.take(sourceAddress);
     this.socket = this.#open(target, connectTimeoutMs, way, localPort);
@@ -195,25 +185,11 @@ export class EndpointConnection implements RequestCarrier {
   write(head: string, body: Buffer): boolean {
     // Discard writes after a write failure, because the endpoint may still send a response.
     if (this.socket.isDeaf) return true;
-    this.flush();
-    // The body's buffer is only valid during this call, so the write cannot be deferred.
-    if (body.length > 0 || this.#isShared) writeBorrowedBytes(this.socket, head, body);
-    else {
-      this.#deferredHead = head;
-      BATCH.add(this);
-    }
+    writeBorrowedBytes(this.socket, head, body);
     return !mustAwaitDrain(this.socket);
   }
 
-  flush(): void {
-    const head = this.#deferredHead;
-    if (head === "") return;
-    this.#deferredHead = "";
-    if (!this.socket.destroyed) writeBorrowedBytes(this.socket, head, NOTHING);
-  }
-
   end(): void {
-    this.flush();
     this.socket.end();
   }
 
@@ -249,7 +225,6 @@ export class EndpointConnection implements RequestCarrier {
 
   /** @param why reported to the owner if the connection was never used. */
   destroy(why?: string): void {
-    this.flush();
     this.#wantsSocket = false;
     this.user = undefined;
     this.socket.destroy(why === undefined ? undefined : new Error(why));

@@ -5,15 +5,10 @@ import { invariant } from "../../shared/core/invariant.ts";
 import { dialOptions } from "../../shared/listener/dial.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { TUNNEL_STATUS_PROTOCOL } from "../tcp/tunnel-status.ts";
-import { TlsRecordBatcher } from "./record-gatherer.ts";
-import { SharedBuffer } from "./shared-buffer.ts";
-import { READ_BUFFER_BYTES, readTunnelBytes } from "./socket-reader.ts";
+import { openWithBorrowedBytes, readTunnelBytes } from "./socket-reader.ts";
 
 /** The delay before TCP keep-alive probes, which detect dead machines while a stream is silent for hours. */
 export const KEEP_ALIVE_DELAY_MS = 30_000;
-
-/** Shared by all connections, because bytes are forwarded before the next read. */
-const READ_BUFFER = new SharedBuffer(READ_BUFFER_BYTES);
 
 export interface PoolTlsSupport {
   readonly dialer: TlsDialer;
@@ -47,9 +42,11 @@ export function openEndpointSocket(
     keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
     allowHalfOpen: true,
   };
-  const callback = (length: number): boolean => received(READ_BUFFER.first(length));
-  const reading = { ...options, onread: { buffer: READ_BUFFER.whole, callback } };
-  if (tls === undefined) return new EndpointSocket(reading).connect(options);
+  if (tls === undefined)
+    return openWithBorrowedBytes(
+      (onread) => new EndpointSocket({ ...options, onread }).connect(options),
+      received,
+    );
   invariant(pool !== undefined, "a pool for a target with TLS can dial it");
   const dial = { tls, address, replace: () => pool.retire(key) };
   const isOpaque = tls.kind === "mesh" && tls.isTcp;
@@ -57,15 +54,10 @@ export function openEndpointSocket(
     const version = protocol === "http2" || protocol === "grpc" ? "h2" : "http/1.1";
     const offered = tls.kind === "mesh" && version !== "h2" ? [MUX_PROTOCOL, version] : [version];
     const protocols = isOpaque ? [] : offered;
-    const records = new TlsRecordBatcher(received, () => socket.pause());
-    const gather = (length: number): boolean => records.add(READ_BUFFER.first(length));
-    const onread = { buffer: READ_BUFFER.whole, callback: gather };
-    const socket: Socket = pool.dialer.connect({
-      ...dial,
-      protocols,
-      options: { ...reading, onread },
-    });
-    for (const event of ["end", "error", "close"]) socket.on(event, () => records.flush());
+    const socket = openWithBorrowedBytes(
+      (onread) => pool.dialer.connect({ ...dial, protocols, options: { ...options, onread } }),
+      received,
+    );
     // Node's TLS sockets ignore these two options.
     return socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
   }

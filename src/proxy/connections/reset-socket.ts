@@ -1,4 +1,5 @@
 import { Socket } from "node:net";
+import type { BatchedSocket } from "./deferred-bytes.ts";
 
 let hasWarned = false;
 
@@ -6,7 +7,8 @@ let hasWarned = false;
  * Closes a connection with a TCP reset, so that the peer sees a failure. Unix sockets have no reset. Never call it from
  * the callback of the socket's own TLS handshake: Node then crashes inside OpenSSL.
  */
-export function resetSocket(socket: Socket): void {
+export function resetSocket(socket: BatchedSocket): void {
+  socket.deferredWrites?.flush();
   const tcp = "encrypted" in socket ? carrierOf(socket) : socket;
   if (tcp?.remoteFamily !== undefined && !tcp.destroyed) tcp.resetAndDestroy();
   if (tcp !== socket || socket.remoteFamily === undefined) socket.destroy();

@@ -1,10 +1,9 @@
 import { expect, test } from "vitest";
 import { SharedBuffer } from "./shared-buffer.ts";
 
-test("a SharedBuffer view has the requested length and shows the current bytes", () => {
+test("a SharedBuffer view is a Buffer that shows the current bytes of its range", () => {
   const buffer = new SharedBuffer(1_024);
-  for (const [turn, length] of [3, 3, 259, 3, 0, 1_024].entries()) {
-    buffer.whole.fill(turn);
-    expect(buffer.first(length)).toEqual(Buffer.alloc(length, turn));
-  }
+  const view = buffer.view(2, 5);
+  buffer.whole.write("abcdefg");
+  expect(view).toStrictEqual(Buffer.from("cde"));
 });

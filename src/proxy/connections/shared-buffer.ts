@@ -1,23 +1,18 @@
-/** The number of cached views. Each uses about 100 bytes. */
-const KEPT_VIEWS = 256;
+/** Creates a Buffer view without the argument checks and the native getter that `subarray` needs. */
+const BufferView: new (memory: ArrayBufferLike, from: number, length: number) => Buffer =
+  Reflect.get(Buffer, Symbol.species);
 
 /** Memory that many connections use in turn. Each user must be done with its bytes before the next use. */
 export class SharedBuffer {
   readonly whole: Buffer;
-  readonly #views: Buffer[];
+  readonly #memory: ArrayBuffer;
 
   constructor(size: number) {
-    this.whole = Buffer.allocUnsafeSlow(size);
-    this.#views = Array.from({ length: KEPT_VIEWS }, () => this.whole);
+    this.#memory = new ArrayBuffer(size);
+    this.whole = Buffer.from(this.#memory);
   }
 
-  /** Returns a view of the first bytes. Views are reused, because creating one costs more than copying a typical message. */
-  first(length: number): Buffer {
-    const slot = length % KEPT_VIEWS;
-    const known = this.#views[slot];
-    if (known?.length === length) return known;
-    const view = this.whole.subarray(0, length);
-    this.#views[slot] = view;
-    return view;
+  view(from: number, to: number): Buffer {
+    return new BufferView(this.#memory, from, to - from);
   }
 }

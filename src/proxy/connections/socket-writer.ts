@@ -2,6 +2,8 @@ import { writeSync, writevSync } from "node:fs";
 import type { Socket } from "node:net";
 import { writeLatin1 } from "../http1-parser/latin1.ts";
 import { BlockPool, sharedBlockPool } from "../relay/block-pool.ts";
+import { type BatchedSocket, BatchMemory, DeferredBytes } from "./deferred-bytes.ts";
+import { ioBatch } from "./io-batch.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
 
 /** The size up to which head and body are joined before writing. Node's own write buffer has the same size. */
@@ -11,6 +13,8 @@ const MAX_TEXT_BYTES = 16 * 1024;
 const BUFFER_BYTES = 128 * 1024;
 
 const JOINED = new SharedBuffer(2 * MAX_TEXT_BYTES);
+
+const DEFERRED = new BatchMemory(BUFFER_BYTES, ioBatch.writes);
 
 /**
  * The key for caching a handle's `fd`, which is a native getter. A connected handle keeps its descriptor, and a socket
@@ -30,13 +34,57 @@ const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }
 ];
 
 /**
- * Writes a head and borrowed bytes with one system call.
+ * Writes a head and borrowed bytes with one system call. In a busy turn of the event loop, small writes wait for its end.
  *
  * @param head one character per byte; may be empty.
  * @param part is copied if it cannot be sent at once.
  * @param from skips the start of `part`. Creating a view instead costs more than copying a typical message.
  */
-export function writeBorrowedBytes(socket: Socket, head: string, part: Buffer, from = 0): void {
+export function writeBorrowedBytes(
+  socket: Socket & { readonly deferredWrites?: SocketOutput },
+  head: string,
+  part: Buffer,
+  from = 0,
+): void {
+  if (head === "" && from === part.length) return;
+  if (!ioBatch.isOpen || socket.deferredWrites?.defers(head, part, from) !== true)
+    writeNow(socket, head, part, from);
+}
+
+/** The bytes that wait in the turn's batch to be written to one socket. */
+export class SocketOutput extends DeferredBytes {
+  readonly #socket: Socket;
+  /** Stays valid while bytes wait, because the socket flushes them before it writes, ends or closes. */
+  #file = -1;
+
+  constructor(socket: Socket) {
+    super(DEFERRED);
+    this.#socket = socket;
+  }
+
+  /** Copies a write into the batch. @returns `false` if the caller must write at once; nothing waits in the batch then */
+  defers(head: string, part: Buffer, from: number): boolean {
+    const length = head.length + part.length - from;
+    // A socket with queued bytes is not deferred, so that `mustAwaitDrain` sees its queue grow.
+    if (length > MAX_TEXT_BYTES || this.#socket.writableLength > 0) {
+      this.flush();
+      return false;
+    }
+    if (!DEFERRED.hasRoom(length)) ioBatch.writes.flush();
+    const at = this.reserve(length);
+    this.#file = idleDescriptor(this.#socket);
+    if (head !== "") writeLatin1(DEFERRED.whole, head, at);
+    if (length > head.length) part.copy(DEFERRED.whole, at + head.length, from);
+    return true;
+  }
+
+  protected consume(from: number, to: number): void {
+    const sent = sendRange(this.#file, DEFERRED.whole, from, to);
+    if (from + sent < to) writeCopy(this.#socket, "", DEFERRED.view(from + sent, to));
+  }
+}
+
+function writeNow(socket: Socket, head: string, part: Buffer, from: number): void {
   const sent = sendNow(socket, head, part, from);
   if (sent === 0) writeCopy(socket, head, from === 0 ? part : part.subarray(from));
   else if (sent < head.length + part.length - from)
@@ -44,7 +92,8 @@ export function writeBorrowedBytes(socket: Socket, head: string, part: Buffer, f
 }
 
 /** Writes bytes. @returns whether they may be overwritten at once, because the kernel or TLS has copied them. */
-export function writeReusableBytes(socket: Socket, bytes: Buffer): boolean {
+export function writeReusableBytes(socket: BatchedSocket, bytes: Buffer): boolean {
+  socket.deferredWrites?.flush();
   const sent = sendNow(socket, "", bytes, 0);
   return sent === bytes.length || writeToStream(socket, sent === 0 ? bytes : bytes.subarray(sent));
 }
@@ -69,11 +118,19 @@ export function mustAwaitDrain(socket: Socket): boolean {
 function sendNow(socket: Socket, head: string, part: Buffer, from: number): number {
   const file = idleDescriptor(socket);
   if (file < 0) return 0;
+  if (head === "") return sendRange(file, part, from, part.length);
+  if (head.length <= MAX_TEXT_BYTES && part.length <= MAX_TEXT_BYTES)
+    return sendRange(file, JOINED.whole, from, from + join(head, part, from));
   try {
-    if (head === "") return writeSync(file, part, from, part.length - from);
-    if (head.length > MAX_TEXT_BYTES || part.length > MAX_TEXT_BYTES)
-      return writevSync(file, [Buffer.from(head, "latin1"), part.subarray(from)]);
-    return writeSync(file, JOINED.whole, from, join(head, part, from));
+    return writevSync(file, [Buffer.from(head, "latin1"), part.subarray(from)]);
+  } catch {
+    return 0;
+  }
+}
+
+function sendRange(file: number, bytes: Buffer, from: number, to: number): number {
+  try {
+    return file < 0 ? 0 : writeSync(file, bytes, from, to - from);
   } catch {
     return 0;
   }
@@ -97,9 +154,10 @@ function idleDescriptor(socket: Socket & { readonly _handle?: Handle | null }): 
 }
 
 function writeCopy(socket: Socket, head: string, part: Buffer): void {
+  if (head === "" && encryptsNow(socket)) return void socket.write(part);
   if (part.length <= MAX_TEXT_BYTES) {
     if (head.length <= MAX_TEXT_BYTES && encryptsNow(socket))
-      socket.write(JOINED.first(join(head, part, 0)));
+      socket.write(JOINED.view(0, join(head, part, 0)));
     else socket.write(part.length === 0 ? head : head + part.toString("latin1"), "latin1");
     return;
   }

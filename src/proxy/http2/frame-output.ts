@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { ioBatch } from "../connections/io-batch.ts";
 import { mustAwaitDrain, writeReusableBytes } from "../connections/socket-writer.ts";
 import { copyBytes } from "./copy-bytes.ts";
 import { CONTINUATION, END_HEADERS, FRAME_HEAD_BYTES, HEADERS, MAX_FRAME_BYTES } from "./frames.ts";
@@ -17,15 +18,6 @@ const spares: Buffer[] = [];
 
 /** The maximum number of free buffers: as many as one event loop turn fills under load. */
 const MAX_SPARES = 96;
-
-/** The frame outputs that were written to in this event loop turn. */
-let waiting: FrameOutput[] = [];
-
-function flushAll(): void {
-  const outputs = waiting;
-  waiting = [];
-  for (const output of outputs) output.flush();
-}
 
 /**
  * Buffers the frames for one peer, and sends them with one system call at the end of the event loop turn. This saves
@@ -120,7 +112,8 @@ export class FrameOutput {
     if (this.#buffer !== undefined && this.#length + bytes > BUFFER_BYTES) this.flush();
     if (this.#buffer === undefined) {
       this.#buffer = spares.pop() ?? Buffer.allocUnsafeSlow(BUFFER_BYTES);
-      if (waiting.push(this) === 1) setImmediate(flushAll);
+      ioBatch.open();
+      ioBatch.frames.add(this);
     }
     return this.#buffer;
   }

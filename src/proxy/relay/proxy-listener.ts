@@ -13,6 +13,7 @@ import {
 import type { BindOptions } from "../../shared/listener/listener.ts";
 import type { ListenerSecurity } from "../../shared/listener/listener-security.ts";
 import type { Log } from "../../shared/log/log.ts";
+import { ioBatch } from "../connections/io-batch.ts";
 import type { ExchangeHandler } from "../exchange.ts";
 import { CLIENT_IDLE_TIMEOUT_MS, Http1ClientConnection } from "../http1/client-connection.ts";
 import { Http2ClientConnection } from "../http2/client-connection.ts";
@@ -261,6 +262,8 @@ export class ProxyListener {
   }
 
   #sweep(elapsedMs: number): void {
+    // A connection whose request waits in the batch is not idle.
+    ioBatch.run();
     for (const [socket, { host, context }] of this.#tunnels) {
       if (socket.destroyed) this.#tunnels.delete(socket);
       else if (context.handler.hasLeft?.(host)) {

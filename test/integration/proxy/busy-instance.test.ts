@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { EndpointConnection } from "../../../src/proxy/connections/endpoint-connection.ts";
-import { WriteBatch } from "../../../src/proxy/connections/write-batch.ts";
+import { ioBatch } from "../../../src/proxy/connections/io-batch.ts";
 import { ConcurrencyLimit } from "../../../src/proxy/core/concurrency-limit.ts";
 import { PoolWaitQueue } from "../../../src/proxy/core/pool-waiters.ts";
 import { Http1Pool } from "../../../src/proxy/http1/connection-pool.ts";
@@ -166,11 +166,10 @@ test("an HTTP/1.1 pool retries a connection attempt that timed out because the i
 });
 
 test("an HTTP/1.1 connection writes buffered headers, body and close in order", async () => {
-  onTestFinished(() => void vi.restoreAllMocks());
-  vi.spyOn(WriteBatch.prototype, "add").mockReturnValue();
   const received = Promise.withResolvers<string>();
   const { port } = await startTcpService((socket) => received.resolve(text(socket)));
   const connection = await http1PoolTo(port).take();
+  ioBatch.open();
   connection.write("head ", Buffer.alloc(0));
   connection.write("", Buffer.from("body "));
   connection.write("last", Buffer.alloc(0));
