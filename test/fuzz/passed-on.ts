@@ -1,5 +1,4 @@
 import { buildEndpointHead } from "../../src/proxy/http1/endpoint-head.ts";
-import { ResponseHeadCache } from "../../src/proxy/http1/response-head.ts";
 import { ResponseRelay } from "../../src/proxy/http1/response-relay.ts";
 import type { RequestHead } from "../../src/proxy/http1-parser/request-head.ts";
 import type { Random } from "../../src/shared/core/random.ts";
@@ -39,7 +38,7 @@ export function relayResponseBytes(bytes: Buffer, random: Random): RelayedRespon
   };
   const plain = { isHead: false, isOld: false, asksForReport: false };
   const request = { ...plain, upgrade: "", expectsContinue: false };
-  const relay = new ResponseRelay(request, sink, new ResponseHeadCache(), () => "");
+  const relay = new ResponseRelay(request, sink, () => "");
   let at = 0;
   while (at < bytes.length && !isOver(relay)) {
     const end = Math.min(bytes.length, at + 1 + Math.floor(random() * bytes.length));

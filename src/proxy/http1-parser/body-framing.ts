@@ -1,7 +1,19 @@
 import { ChunkScanner } from "./chunk-scanner.ts";
 
-/** Matches a Content-Length without sign or leading zeros. The 15 digits (about 2^49) fit a number exactly. */
-export const CONTENT_LENGTH_PATTERN = /^(?:0|[1-9][0-9]{0,14})$/;
+/**
+ * Parses a Content-Length without sign or leading zeros. The 15 digits (about 2^49) fit a number exactly.
+ * @returns NaN for any other text
+ */
+export function parseBodyLength(text: string, start = 0, end = text.length): number {
+  if (end <= start || end - start > 15) return Number.NaN;
+  let length = 0;
+  for (let at = start; at < end; at++) {
+    const digit = text.charCodeAt(at) - 48;
+    if (digit < 0 || digit > 9 || (length === 0 && at > start)) return Number.NaN;
+    length = 10 * length + digit;
+  }
+  return length;
+}
 
 /** How the end of a body is determined. Source: RFC 9112, 6.3. */
 export type BodyKind = "none" | "length" | "chunked" | "until-close";

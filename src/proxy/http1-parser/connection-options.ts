@@ -25,6 +25,7 @@ const KEEP_ALIVE: ConnectionOptions = { ...NOTHING, isKeepAlive: true };
 /** @param value all Connection headers, joined by commas; `""` without one. */
 export function parseConnectionHeader(value: string): ConnectionOptions {
   if (value === "") return NOTHING;
+  if (value === "keep-alive") return KEEP_ALIVE;
   const list = value.toLowerCase();
   if (list === "keep-alive") return KEEP_ALIVE;
   if (list === "close") return CLOSE;

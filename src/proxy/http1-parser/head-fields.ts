@@ -1,3 +1,5 @@
+import { hasNameAt, KNOWN_NAME_PATTERN } from "./known-names.ts";
+
 /** Bit flags for the characters that RFC 9110 allows in a field's name (5.6.2) and value (5.5). */
 const NAME = 1;
 const VALUE = 2;
@@ -11,6 +13,9 @@ for (let code = 0; code < 256; code++) {
 
 /** Matches a valid field line. A regex is five times faster than a loop, which matters for tokens and cookies. */
 const FIELD_LINE = /[!#$%&'*+.^`|~\w-]+:[\t -~\x80-\xff]*\r\n/y;
+
+/** Matches consecutive lines that the proxy only copies. Unusual characters are left to the slower `FIELD_LINE`. */
+const COPIED_LINES = new RegExp(`(?:(?!(?:${KNOWN_NAME_PATTERN}):)[\\w-]+:[ -~]*\\r\\n)*`, "iy");
 
 const TAB = 9;
 const LF = 10;
@@ -86,6 +91,14 @@ export class HeadFieldReader {
     return true;
   }
 
+  /** Like `next`, but validates and skips most fields without a known name in one step. The text must end with the head. */
+  nextKnown(): boolean {
+    COPIED_LINES.lastIndex = this.lineEnd;
+    COPIED_LINES.test(this.#text);
+    this.lineEnd = COPIED_LINES.lastIndex;
+    return this.next();
+  }
+
   /** Whether at most one space precedes the value and none follows it, so that all recipients read the same value. */
   get isPlain(): boolean {
     const spaces = this.valueStart - this.nameEnd - 1;
@@ -95,12 +108,9 @@ export class HeadFieldReader {
 
   /** Whether the current field has this name, ignoring case. @param name in lower case */
   is(name: string): boolean {
-    if (this.nameEnd - this.lineStart !== name.length) return false;
-    for (let at = 0; at < name.length; at++) {
-      if (lowerCase(this.#text.charCodeAt(this.lineStart + at)) !== name.charCodeAt(at))
-        return false;
-    }
-    return true;
+    return (
+      this.nameEnd - this.lineStart === name.length && hasNameAt(this.#text, this.lineStart, name)
+    );
   }
 
   /** The current field's name, in its original letter case. */
@@ -132,10 +142,6 @@ export function trimSpacesAndTabs(text: string): string {
   while (isSpace(text.charCodeAt(start))) start++;
   while (end > start && isSpace(text.charCodeAt(end - 1))) end--;
   return text.slice(start, end);
-}
-
-function lowerCase(code: number): number {
-  return code >= 65 && code <= 90 ? code + 32 : code;
 }
 
 function isSpace(code: number): boolean {

@@ -31,6 +31,9 @@ const NAMES = [
 
 export type KnownHeaderName = (typeof NAMES)[number];
 
+/** The source of a case-insensitive pattern that matches at least every name that `findKnownHeaderName` knows. */
+export const KNOWN_NAME_PATTERN = `${NAMES.join("|")}|x[-_]weir[-_]caller(?:[-_]region)?`;
+
 /** Known names by first letter and length. This lookup rejects nearly all other names without copying their text. */
 const CANDIDATES = Array.from({ length: 32 * 32 }, (): KnownHeaderName[] | undefined => undefined);
 for (const name of NAMES) {
@@ -50,8 +53,18 @@ export function findKnownHeaderName(
 ): KnownHeaderName | undefined {
   const candidates = CANDIDATES[slotOf(text.charCodeAt(start), end - start)];
   if (candidates === undefined) return undefined;
-  const name = text.slice(start, end).toLowerCase();
-  return candidates.find((candidate) => candidate === name) ?? callerHeaderSpelledAs(name);
+  for (const name of candidates)
+    if (name.length === end - start && hasNameAt(text, start, name)) return name;
+  return callerHeaderSpelledAs(text.slice(start, end).toLowerCase());
+}
+
+/** Compares without regard to case, and without copying the text. @param name in lower case */
+export function hasNameAt(text: string, start: number, name: string): boolean {
+  for (let at = 0; at < name.length; at++) {
+    const code = text.charCodeAt(start + at);
+    if ((code >= 65 && code <= 90 ? code + 32 : code) !== name.charCodeAt(at)) return false;
+  }
+  return true;
 }
 
 /** CGI, WSGI and similar interfaces do not distinguish underscores from hyphens. */

@@ -111,12 +111,10 @@ test("withTraceparent replaces or adds the traceparent header, and changes nothi
   );
 });
 
-test("readHeadText returns the same head with or without the previous head as a hint", () => {
-  const bytes = Buffer.from("aaa\r\n\r\nb\r\nc\r\n\r\n\r\n\r\nincomplete\r\n");
-  for (let start = 0; start < bytes.length; start++) {
-    for (let length = 0; length < bytes.length; length++)
-      expect(readHeadText(bytes, start, `${"a".repeat(length)}\r\n\r\n`)).toEqual(
-        readHeadText(bytes, start),
-      );
+test("readHeadText ends at the first empty line, for every arrangement of text and line breaks", () => {
+  for (let number = 0; number < 3 ** 8; number++) {
+    const start = number.toString(3).replace(/./g, (digit) => "a\r\n".charAt(Number(digit)));
+    const text = `${start}\r\n\r\nbody`;
+    expect(readHeadText(Buffer.from(text), 1)).toBe(text.slice(1, text.indexOf("\r\n\r\n", 1) + 4));
   }
 });

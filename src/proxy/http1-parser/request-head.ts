@@ -1,6 +1,4 @@
-import type { RequestTarget } from "../../routing/core/request-target.ts";
-import type { RoutedPath } from "../exchange.ts";
-import { BodyFraming, CONTENT_LENGTH_PATTERN, NO_BODY } from "./body-framing.ts";
+import { BodyFraming, NO_BODY, parseBodyLength } from "./body-framing.ts";
 import {
   appendToCommaList,
   type ConnectionOptions,
@@ -10,7 +8,6 @@ import {
 import { canBeginHead, HeadFieldReader, isFieldNameChar } from "./head-fields.ts";
 import { findKnownHeaderName, type KnownHeaderName } from "./known-names.ts";
 import { readLatin1 } from "./latin1.ts";
-import type { Refusal } from "./refusal.ts";
 
 export interface HeadParseError {
   readonly status: number;
@@ -23,14 +20,11 @@ export const MAX_HEAD_BYTES = 32 * 1024;
 
 export const HEAD_TERMINATOR = "\r\n\r\n";
 
-/** Searching for a Buffer is faster than for a string, which Node would encode for each search. */
-const HEAD_END_BYTES = Buffer.from(HEAD_TERMINATOR);
-
 /** Length of a message without Content-Length. */
 export const NO_LENGTH = -1;
 
-/** Visible characters and bytes above 0x7f. Fragments are not part of a request target. Source: RFC 9112, 3.2. */
-const TARGET = /^[!"$-~\x80-\xff]+$/;
+/** The target consists of visible characters and bytes above 0x7f, without a fragment. Source: RFC 9112, 3.2. */
+const REQUEST_LINE = /[!#$%&'*+.^`|~\w-]+ [!"$-~\x80-\xff]+ HTTP\/1\.[01]\r\n/y;
 
 /** Upgrade protocols that are ignored, because the relay could not balance the requests on such a connection. */
 const NOT_RELAYED = /^(?:h2c|http\/.*|tls\/.*)$/i;
@@ -46,23 +40,9 @@ export function skipLeadingEmptyLines(bytes: Uint8Array, from: number): number {
   return at;
 }
 
-/**
- * @param previous the peer's previous head. Trying its length first often avoids the search for the end.
- * @returns the head that starts at `start`; `undefined` while it is incomplete.
- */
-export function readHeadText(
-  bytes: Buffer,
-  start: number,
-  previous = "",
-): string | HeadParseError | undefined {
-  if (previous !== "" && followsEmptyLine(bytes, start + previous.length)) {
-    const text = readLatin1(bytes, start, start + previous.length);
-    // The new head may be shorter than the previous one, so cut it at its first empty line.
-    return text === previous
-      ? previous
-      : text.slice(0, text.indexOf(HEAD_TERMINATOR) + HEAD_TERMINATOR.length);
-  }
-  const end = bytes.indexOf(HEAD_END_BYTES, start);
+/** @returns the head that starts at `start`; `undefined` while it is incomplete. */
+export function readHeadText(bytes: Buffer, start: number): string | HeadParseError | undefined {
+  const end = findTerminator(bytes, start);
   if ((end === -1 ? bytes.length : end) - start > MAX_HEAD_BYTES) {
     return { status: 431, message: `its head is larger than ${MAX_HEAD_BYTES} bytes` };
   }
@@ -74,11 +54,17 @@ export function readHeadText(
   };
 }
 
-function followsEmptyLine(bytes: Buffer, at: number): boolean {
-  if (at > bytes.length) return false;
-  return (
-    bytes[at - 4] === 13 && bytes[at - 3] === 10 && bytes[at - 2] === 13 && bytes[at - 1] === 10
-  );
+/** Costs less than a call to `indexOf`, because it skips four bytes wherever it sees text. @returns -1 without a match */
+function findTerminator(bytes: Buffer, start: number): number {
+  const { length } = bytes;
+  for (let at = start + 3; at < length; ) {
+    const byte = bytes[at] as number;
+    if (byte > 13) at += 4;
+    else if (byte === 10 && bytes[at - 1] === 13 && bytes[at - 2] === 10 && bytes[at - 3] === 13)
+      return at - 3;
+    else at++;
+  }
+  return -1;
 }
 
 /**
@@ -111,10 +97,6 @@ export class RequestHead {
   forwardedPrefix = "";
   proxyAuthorization = "";
   options: ConnectionOptions = parseConnectionHeader("");
-  /** The cached result of the admission check, because heads are reused for identical requests. */
-  admitted: RequestTarget | Refusal | undefined;
-  /** Caches the head that was last forwarded to an endpoint, with its route. */
-  passedOn: (RoutedPath & { readonly text: string; readonly format: string }) | undefined;
   /** The header lines to forward to the endpoint, each with CRLF. */
   lines = "";
   #fault: HeadParseError | undefined;
@@ -132,24 +114,13 @@ export class RequestHead {
 
   /** @param text the complete head with its empty line, one character per byte. */
   static read(text: string): RequestHead | HeadParseError {
-    const lineEnd = text.indexOf("\r\n");
-    let methodEnd = 0;
-    while (isFieldNameChar(text.charCodeAt(methodEnd))) methodEnd++;
-    const versionAt = lineEnd - " HTTP/1.1".length;
-    const target = text.slice(methodEnd + 1, versionAt);
-    if (methodEnd === 0 || text.charCodeAt(methodEnd) !== SPACE) {
-      return { status: 400, message: "the first line is not a request line" };
-    }
-    const version = text.slice(Math.max(versionAt, methodEnd), lineEnd);
-    if (version !== " HTTP/1.1" && version !== " HTTP/1.0") return wrongVersion(text, lineEnd);
-    if (!TARGET.test(target)) {
-      return {
-        status: 400,
-        message: "the request target is empty or holds a space, a control character or a #",
-      };
-    }
-    const head = new RequestHead(text, text.slice(0, methodEnd), target, version === " HTTP/1.0");
-    return head.#readFields(lineEnd + 2) ?? head;
+    REQUEST_LINE.lastIndex = 0;
+    if (!REQUEST_LINE.test(text)) return requestLineFault(text);
+    const fieldsAt = REQUEST_LINE.lastIndex;
+    const method = methodOf(text);
+    const target = text.slice(method.length + 1, fieldsAt - " HTTP/1.1\r\n".length);
+    const head = new RequestHead(text, method, target, text[fieldsAt - 3] === "0");
+    return head.#readFields(fieldsAt) ?? head;
   }
 
   get isHead(): boolean {
@@ -179,7 +150,7 @@ export class RequestHead {
     // Copies consecutive forwarded lines together; most heads need a single copy.
     let runStart = start;
     reader.begin(text, start, end);
-    while (reader.next()) {
+    while (reader.nextKnown()) {
       const name = findKnownHeaderName(text, reader.lineStart, reader.nameEnd);
       if (name === undefined || this.#keeps(name)) continue;
       this.lines += text.slice(runStart, reader.lineStart);
@@ -263,9 +234,8 @@ export class RequestHead {
   #keepsLength(value: string): boolean {
     if (this.contentLength !== NO_LENGTH)
       this.#refuse(400, "there is more than one Content-Length");
-    else if (!CONTENT_LENGTH_PATTERN.test(value))
-      this.#refuse(400, "Content-Length is not a whole number");
-    this.contentLength = Number(value);
+    this.contentLength = parseBodyLength(value);
+    if (Number.isNaN(this.contentLength)) this.#refuse(400, "Content-Length is not a whole number");
     if (!reader.isPlain) this.#respelled += `content-length: ${value}\r\n`;
     return reader.isPlain;
   }
@@ -288,6 +258,7 @@ export class RequestHead {
   #obeyConnection(): void {
     this.options = parseConnectionHeader(this.#connection);
     const { fields } = this.options;
+    if (fields.size === 0) return;
     this.lines = withoutHeaderFields(this.lines, fields);
     if (fields.has("expect")) this.expectsContinue = false;
     if (fields.has("traceparent")) this.traceparent = "";
@@ -328,9 +299,23 @@ export class RequestHead {
   }
 }
 
-function wrongVersion(text: string, lineEnd: number): HeadParseError {
-  const version = / HTTP\/\d(?:\.\d)?$/.exec(text.slice(0, lineEnd))?.[0];
-  if (version === undefined)
+/** Returns constants for the usual methods, so that later comparisons need not read the text. */
+function methodOf(text: string): string {
+  if (text.startsWith("GET") && text.charCodeAt(3) === SPACE) return "GET";
+  const method = text.slice(0, text.indexOf(" "));
+  return method === "POST" ? "POST" : method;
+}
+
+function requestLineFault(text: string): HeadParseError {
+  let methodEnd = 0;
+  while (isFieldNameChar(text.charCodeAt(methodEnd))) methodEnd++;
+  const version = / HTTP\/\d(?:\.\d)?$/.exec(text.slice(0, text.indexOf("\r\n")))?.[0];
+  if (methodEnd === 0 || text.charCodeAt(methodEnd) !== SPACE || version === undefined)
     return { status: 400, message: "the first line is not a request line" };
-  return { status: 505, message: `this port speaks HTTP/1.1, not${version}` };
+  if (version !== " HTTP/1.1" && version !== " HTTP/1.0")
+    return { status: 505, message: `this port speaks HTTP/1.1, not${version}` };
+  return {
+    status: 400,
+    message: "the request target is empty or holds a space, a control character or a #",
+  };
 }

@@ -20,8 +20,6 @@ export interface AdmissionFields {
   readonly host: string;
   readonly forwardedFor: string;
   readonly proxyAuthorization: string;
-  /** The cached result of `admitRequestHead`, because heads are reused for identical requests. */
-  admitted: RequestTarget | Refusal | undefined;
 }
 
 /**
@@ -36,16 +34,11 @@ export function admitRequestHead(
   tokens: ClientTokenVerifier | undefined,
   socket: Socket,
 ): RequestTarget | Refusal {
-  // Not cached, because tokens may change while a connection is open.
   if (tokens !== undefined && !tokens.accepts(head.proxyAuthorization, socket)) return NO_TOKEN;
-  head.admitted ??= decide(head);
-  return head.admitted;
-}
-
-function decide(head: AdmissionFields): RequestTarget | Refusal {
   const { forwardedFor } = head;
   const isLoop =
-    forwardedFor !== "" && forwardedFor.split(",", MAX_PROXIES + 1).length > MAX_PROXIES;
+    forwardedFor.length >= MAX_PROXIES &&
+    forwardedFor.split(",", MAX_PROXIES + 1).length > MAX_PROXIES;
   if (isLoop) return LOOP;
   const target = targetOf(head);
   return typeof target === "string" ? badRequestResponse({ status: 400, message: target }) : target;

@@ -72,7 +72,7 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
     const request = ownReport === undefined ? head : withoutReportRequest(head);
     const addedLines = (status: number) =>
       context.addedLines + (ownReport ? loadReportHeaderLine(ownReport(status)) : "");
-    this.response = new ResponseRelay(request, client, pool.heads, addedLines);
+    this.response = new ResponseRelay(request, client, addedLines);
     this.response.listener = listener;
     this.#context = context;
     this.#pool = pool;

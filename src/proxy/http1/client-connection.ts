@@ -37,9 +37,6 @@ const CLOSE_LINES = "connection: close\r\n\r\n";
 /** Applies until a request's service provides its own idle timeout. Source: Envoy's default stream idle timeout. */
 const DEFAULT_IDLE_TIMEOUT_MS = 300_000;
 
-/** Larger heads are not cached, because there are many idle connections. */
-const MAX_KEPT_HEAD_BYTES = 1_024;
-
 const TOO_SLOW: Refusal = {
   status: 408,
   reason: "DT",
@@ -73,8 +70,6 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientConnect
   #silentMs = 0;
   #moved = 0;
   #answeredCount = 0;
-  /** The previous head, cached because many clients repeat the same request. Parsed heads are immutable. */
-  #lastHead: RequestHead | undefined;
   #exchange: Http1Exchange | undefined;
   /** Received bytes that are not yet parsed: an incomplete head, or pipelined requests. */
   #unread: Buffer | undefined;
@@ -247,7 +242,7 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientConnect
   /** @returns the position after the head and the received part of its body; `at` if the head is incomplete. */
   #readHead(bytes: Buffer, at: number): number {
     const start = skipLeadingEmptyLines(bytes, at);
-    const text = readHeadText(bytes, start, this.#lastHead?.text);
+    const text = readHeadText(bytes, start);
     if (text === undefined) {
       if (start < bytes.length && this.#phase === "idle") this.#enter("head");
       return start;
@@ -265,12 +260,11 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientConnect
     const { tokens, handler } = this.#context;
     const text =
       this.#isTrusted === undefined ? sent : sanitiseEdgeHead(sent, this.scheme, this.#isTrusted);
-    const head = text === this.#lastHead?.text ? this.#lastHead : RequestHead.read(text);
+    const head = RequestHead.read(text);
     if (!(head instanceof RequestHead)) {
       this.#refuseConnection(badRequestResponse(head));
       return bytes.length;
     }
-    this.#lastHead = text.length <= MAX_KEPT_HEAD_BYTES ? head : undefined;
     const target = admitRequestHead(head, tokens, this.#socket);
     if ("reason" in target) {
       this.#refuseConnection(target);

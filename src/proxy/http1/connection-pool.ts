@@ -14,7 +14,6 @@ import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { MuxClient } from "../mux/mux-client.ts";
 import { StreamOpenThrottle } from "../mux/stream-pace.ts";
 import type { ConnectionPermits, PermitHolder } from "../relay/connection-permits.ts";
-import { ResponseHeadCache } from "./response-head.ts";
 
 export interface ConnectionWaiter<Carrier = RequestCarrier> extends QueuedRequest {
   connected(connection: Carrier): void;
@@ -24,7 +23,6 @@ export interface ConnectionWaiter<Carrier = RequestCarrier> extends QueuedReques
 }
 
 export interface Http1ConnectionSource extends PoolWaitState {
-  readonly heads: ResponseHeadCache;
   /** @returns a connection, or `undefined` if `waiter` will be called later with a connection or an error. */
   take(waiter: ConnectionWaiter, limits: AttemptLimits): RequestCarrier | undefined;
   forget(waiter: ConnectionWaiter): void;
@@ -60,7 +58,6 @@ export class Http1Pool
   implements ConnectionPool, PermitHolder, ConnectionOwner, Http1ConnectionSource
 {
   readonly target: AttemptTarget;
-  readonly heads = new ResponseHeadCache();
   readCount = 0;
   openedCount = 0;
   readonly #idle: EndpointConnection[] = [];

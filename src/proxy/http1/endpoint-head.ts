@@ -19,8 +19,7 @@ export interface RequestOrigin {
 }
 
 /**
- * Builds the request head to send to an endpoint. The text is the same for all endpoints of a route, so the latest
- * result is cached in `head`.
+ * Builds the request head to send to an endpoint.
  *
  * @param format the load report format to request; see `chooseReportFormat`.
  */
@@ -31,18 +30,18 @@ export function buildEndpointHead(
   target: AttemptTarget,
   format: string,
 ): string {
-  const known = head.passedOn;
-  const { path, strippedPrefix, changes } = route;
-  const isKnown = known?.path === path && known.strippedPrefix === strippedPrefix;
-  if (isKnown && known.changes === changes && head.passesHost && known.format === format)
-    return known.text;
-  const reportFormatLine = format === "" ? "" : `${REPORT_FORMAT_HEADER.name}: ${format}\r\n`;
   const lines = newEndpointHead(head, origin, route, target);
-  // Unlike `+`, `join` gives a flat string, which Node copies to a socket faster.
-  const text = [lines, reportFormatLine, connectionLines(head)].join("");
-  head.passedOn = { path, strippedPrefix, changes, text, format };
-  return text;
+  const ending = connectionLines(head);
+  if (format === REPORT_FORMAT_HEADER.value && ending === "\r\n") return lines + USUAL_ENDING;
+  return format === ""
+    ? lines + ending
+    : `${lines}${REPORT_FORMAT_HEADER.name}: ${format}\r\n${ending}`;
 }
+
+/** Every further piece of a head costs an allocation and a copy. Unlike `+`, `join` gives a string of one piece. */
+const USUAL_ENDING = [REPORT_FORMAT_HEADER.name, ": ", REPORT_FORMAT_HEADER.value, "\r\n\r\n"].join(
+  "",
+);
 
 const TRACEPARENT_LINE = /\r\ntraceparent:[^\r]*/i;
 
@@ -63,10 +62,7 @@ function newEndpointHead(
   if (!head.passesHost) text += `host: ${host === "" ? authorityOf(target) : host}\r\n`;
   text += lines;
   const clients = appendToCommaList(forwardedFor, address);
-  if (clients !== "") text += `x-forwarded-for: ${clients}\r\n`;
-  text += `x-forwarded-proto: ${forwardedProto === "" ? scheme : forwardedProto}\r\n`;
-  const outerHost = forwardedHost === "" ? host : forwardedHost;
-  if (outerHost !== "") text += `x-forwarded-host: ${outerHost}\r\n`;
+  text += forwardingLines(clients, forwardedProto || scheme, forwardedHost || host);
   const prefix = forwardedPrefix + strippedPrefix;
   if (prefix !== "") text += `x-forwarded-prefix: ${prefix}\r\n`;
   if (caller?.id) text += `${CALLER_HEADER}: ${caller.id}\r\n`;
@@ -76,6 +72,14 @@ function newEndpointHead(
     text = `host: ${changes.host}\r\n${applyHeaderLineChanges(text, NO_HOST)}`;
   if (changes?.request !== undefined) text = applyHeaderLineChanges(text, changes.request);
   return `${method} ${path} HTTP/1.1\r\n${text}`;
+}
+
+function forwardingLines(clients: string, proto: string, host: string): string {
+  if (clients !== "" && proto === "http" && host !== "")
+    return `x-forwarded-for: ${clients}\r\nx-forwarded-proto: http\r\nx-forwarded-host: ${host}\r\n`;
+  const first = clients === "" ? "" : `x-forwarded-for: ${clients}\r\n`;
+  const last = host === "" ? "" : `x-forwarded-host: ${host}\r\n`;
+  return `${first}x-forwarded-proto: ${proto}\r\n${last}`;
 }
 
 const NO_HOST = { removed: new Set(["host"]), added: [], lines: "" };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type RequestTraits, ResponseHead, ResponseHeadCache } from "./response-head.ts";
+import { type RequestTraits, ResponseHead } from "./response-head.ts";
 
 const GET = { isHead: false, isOld: false, asksForReport: false };
 
@@ -66,13 +66,4 @@ test("a response without a reason phrase is valid", () => {
 test("the response parser reads the timeout from an endpoint's Keep-Alive header", () => {
   const lines = ["HTTP/1.1 200 OK", "Content-Length: 0", "Keep-Alive: timeout=7, max=100"];
   expect(read(lines).keepAliveSeconds).toBe(7);
-});
-
-test("identical response heads are parsed once, but again after a different request method", () => {
-  const heads = new ResponseHeadCache();
-  const text = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n";
-  const first = heads.read(text, GET);
-  expect(heads.read(text, { ...GET })).toBe(first);
-  expect(heads.read(text, { ...GET, isHead: true }).bodyKind).toBe("none");
-  expect(heads.read(text.replace("5", "6"), GET).bodyBytes).toBe(6);
 });

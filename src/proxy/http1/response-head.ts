@@ -2,16 +2,17 @@ import { NOT_SENT_HEADER_TOKEN } from "../../shared/network/not-sent.ts";
 import {
   BodyFraming,
   type BodyKind,
-  CONTENT_LENGTH_PATTERN,
   NO_BODY,
+  parseBodyLength,
 } from "../http1-parser/body-framing.ts";
 import {
   appendToCommaList,
   parseConnectionHeader,
   withoutHeaderFields,
 } from "../http1-parser/connection-options.ts";
-import { HeadFieldReader, isFieldValueChar } from "../http1-parser/head-fields.ts";
+import { HeadFieldReader } from "../http1-parser/head-fields.ts";
 import { findKnownHeaderName, type KnownHeaderName } from "../http1-parser/known-names.ts";
+import { NO_LENGTH } from "../http1-parser/request-head.ts";
 
 /** The properties of a request that determine how its response ends. */
 export interface RequestTraits {
@@ -23,7 +24,7 @@ export interface RequestTraits {
   readonly asksForReport: boolean;
 }
 
-const STATUS = /^[1-9][0-9]{2}$/;
+const STATUS_LINE = /HTTP\/1\.[01] [1-9]\d\d(?: [\t -~\x80-\xff]*)?\r\n/y;
 const STATUS_AT = "HTTP/1.1 ".length;
 
 const reader = new HeadFieldReader();
@@ -55,52 +56,40 @@ export class ResponseHead {
   fault = "";
   readonly text: string;
   readonly #request: RequestTraits;
-  #length = "";
+  #length = NO_LENGTH;
   #coding = "";
   #connection = "";
   #respelled = "";
-  #ending: string | undefined;
-  #completed = "";
 
   /** @param text the complete head with its empty line, one character per byte. */
   constructor(text: string, request: RequestTraits) {
     this.text = text;
     this.#request = request;
-    const lineEnd = text.indexOf("\r\n");
-    const code = text.slice(STATUS_AT, STATUS_AT + 3);
-    this.status = STATUS.test(code) ? Number(code) : 0;
-    this.fault = statusLineFault(text, lineEnd, this.status);
-    if (this.fault === "") this.#readFields(lineEnd);
-    if (this.fault === "") this.#frame(text.startsWith("HTTP/1.0"));
+    STATUS_LINE.lastIndex = 0;
+    if (!STATUS_LINE.test(text)) {
+      this.fault = statusLineFault(text);
+      return;
+    }
+    this.status =
+      100 * digitAt(text, STATUS_AT) +
+      10 * digitAt(text, STATUS_AT + 1) +
+      digitAt(text, STATUS_AT + 2);
+    const isOld = digitAt(text, "HTTP/1.".length) === 0;
+    this.#readFields(STATUS_LINE.lastIndex);
+    if (isOld) this.lines = this.lines.replace("HTTP/1.0", "HTTP/1.1");
+    if (this.fault === "") this.#frame(isOld);
   }
 
   newBody(): BodyFraming {
     return this.bodyKind === "none" ? NO_BODY : new BodyFraming(this.bodyKind, this.bodyBytes);
   }
 
-  /** Returns `lines` followed by `ending`. Unlike `+`, `join` gives a flat string, which Node copies to a socket faster. */
-  completedBy(ending: string): string {
-    if (ending !== this.#ending) {
-      this.#ending = ending;
-      this.#completed = [this.lines, ending].join("");
-    }
-    return this.#completed;
-  }
-
-  /** Whether parsing `text` would give the same result. */
-  matchesInput(text: string, request: RequestTraits): boolean {
-    const { isHead, isOld, asksForReport } = this.#request;
-    const isSameRequest = request.isHead === isHead && request.isOld === isOld;
-    return text === this.text && isSameRequest && request.asksForReport === asksForReport;
-  }
-
-  #readFields(lineEnd: number): void {
+  #readFields(start: number): void {
     const text = this.text;
     const end = text.length - 2;
-    this.lines = "HTTP/1.1";
-    let runStart = "HTTP/1.1".length;
-    reader.begin(text, lineEnd + 2, end);
-    while (reader.next()) {
+    let runStart = 0;
+    reader.begin(text, start, end);
+    while (reader.nextKnown()) {
       const name = findKnownHeaderName(text, reader.lineStart, reader.nameEnd);
       if (name === undefined || this.#keeps(name)) continue;
       this.lines += text.slice(runStart, reader.lineStart);
@@ -125,10 +114,9 @@ export class ResponseHead {
   #keeps(name: KnownHeaderName): boolean {
     switch (name) {
       case "content-length":
-        if (this.#length !== "") this.fault = "there is more than one Content-Length";
-        else if (!CONTENT_LENGTH_PATTERN.test(reader.value))
-          this.fault = "Content-Length is not a whole number";
-        this.#length = reader.value;
+        if (this.#length !== NO_LENGTH) this.fault = "there is more than one Content-Length";
+        this.#length = parseBodyLength(this.text, reader.valueStart, reader.valueEnd);
+        if (Number.isNaN(this.#length)) this.fault ||= "Content-Length is not a whole number";
         return this.#hasFraming && this.#keepsLength();
       case "transfer-encoding":
         if (!reader.isPlain) this.fault = "there are spaces around Transfer-Encoding";
@@ -167,14 +155,14 @@ export class ResponseHead {
     const { isClose, isKeepAlive, fields } = parseConnectionHeader(this.#connection);
     this.keepsConnection = isOld ? isKeepAlive : !isClose;
     if (fields.size > 0) this.lines = this.#withoutNamed(fields);
-    this.isNotSent = fields.has(NOT_SENT_HEADER_TOKEN);
+    this.isNotSent = fields.size > 0 && fields.has(NOT_SENT_HEADER_TOKEN);
     if (this.#coding !== "" && (this.#coding !== "chunked" || isOld)) {
       this.fault = `the transfer coding ${this.#coding.slice(0, 50)} is not understood`;
-    } else if (this.#coding !== "" && this.#length !== "" && !this.#request.isHead) {
+    } else if (this.#coding !== "" && this.#length !== NO_LENGTH && !this.#request.isHead) {
       this.fault = "there are both Content-Length and Transfer-Encoding";
     } else {
       this.bodyKind = this.#kindOfBody();
-      if (this.bodyKind === "length") this.bodyBytes = Number(this.#length);
+      if (this.bodyKind === "length") this.bodyBytes = this.#length;
       if (this.bodyKind === "until-close") this.keepsConnection = false;
     }
   }
@@ -183,8 +171,8 @@ export class ResponseHead {
     const { status } = this;
     if (this.#request.isHead || status < 200 || status === 204 || status === 304) return "none";
     if (this.#coding !== "") return "chunked";
-    if (this.#length === "0") return "none";
-    return this.#length === "" ? "until-close" : "length";
+    if (this.#length === 0) return "none";
+    return this.#length === NO_LENGTH ? "until-close" : "length";
   }
 
   #withoutNamed(fields: ReadonlySet<string>): string {
@@ -195,28 +183,15 @@ export class ResponseHead {
   }
 }
 
-/** Caches an endpoint's latest response head. Most responses repeat it, and Date changes only once a second. */
-export class ResponseHeadCache {
-  #last: ResponseHead | undefined;
-
-  get lastText(): string | undefined {
-    return this.#last?.text;
-  }
-
-  read(text: string, request: RequestTraits): ResponseHead {
-    if (this.#last?.matchesInput(text, request) === true) return this.#last;
-    this.#last = new ResponseHead(text, request);
-    return this.#last;
-  }
+function statusLineFault(text: string): string {
+  if (!text.startsWith("HTTP/1.1 ") && !text.startsWith("HTTP/1.0 ")) return "it is not HTTP/1.1";
+  return /^[1-9]\d\d(?: |\r\n)/.test(text.slice(STATUS_AT))
+    ? "its first line holds a control character"
+    : "its status is not a number";
 }
 
-function statusLineFault(text: string, lineEnd: number, status: number): string {
-  if (!text.startsWith("HTTP/1.1 ") && !text.startsWith("HTTP/1.0 ")) return "it is not HTTP/1.1";
-  let at = STATUS_AT + 3;
-  const isSeparated = at === lineEnd || text[at] === " ";
-  if (status === 0 || !isSeparated) return "its status is not a number";
-  while (isFieldValueChar(text.charCodeAt(at))) at++;
-  return at === lineEnd ? "" : "its first line holds a control character";
+function digitAt(text: string, at: number): number {
+  return text.charCodeAt(at) - 48;
 }
 
 /** Parses the timeout in a Keep-Alive value such as `timeout=5, max=100`. */

@@ -4,7 +4,7 @@ import type { AttemptListener } from "../exchange.ts";
 import { type BodyFraming, NO_BODY } from "../http1-parser/body-framing.ts";
 import { applyHeaderLineChanges } from "../http1-parser/connection-options.ts";
 import { readHeadText } from "../http1-parser/request-head.ts";
-import type { RequestTraits, ResponseHead, ResponseHeadCache } from "./response-head.ts";
+import { type RequestTraits, ResponseHead } from "./response-head.ts";
 
 /** Start of a response in any version of HTTP/1. */
 const PROTOCOL = "HTTP/1.";
@@ -96,7 +96,6 @@ export class ResponseRelay {
   meter: ConnectionMeter | undefined;
   readonly #request: RelayedRequestTraits;
   readonly #sink: ResponseSink;
-  readonly #heads: ResponseHeadCache;
   readonly #addedLines: (status: number) => string;
   #head: ResponseHead | undefined;
   #body: BodyFraming = NO_BODY;
@@ -104,17 +103,14 @@ export class ResponseRelay {
   #pending: Buffer | undefined;
 
   /**
-   * @param heads the endpoint's cache of response heads.
    * @param addedLines returns the header lines that the agent adds; called when the final response begins.
    */
   constructor(
     request: RelayedRequestTraits,
     sink: ResponseSink,
-    heads: ResponseHeadCache,
     addedLines: (status: number) => string,
   ) {
     this.#addedLines = addedLines;
-    this.#heads = heads;
     this.#request = request;
     this.#sink = sink;
   }
@@ -153,7 +149,7 @@ export class ResponseRelay {
   #readHead(input: Buffer): void {
     let at = 0;
     for (;;) {
-      const text = readHeadText(input, at, this.#heads.lastText);
+      const text = readHeadText(input, at);
       if (text === undefined) {
         this.#awaitHead(input, at);
         return;
@@ -162,7 +158,7 @@ export class ResponseRelay {
         this.#refuse(beginsLikeHttp2(input, at) ? this.#speaksHttp2 : text.message);
         return;
       }
-      const head = this.#heads.read(text, this.#request);
+      const head = new ResponseHead(text, this.#request);
       at += text.length;
       if (!this.#accepts(head)) return;
       if (head.status >= 200 || head.status === 101) {
@@ -247,7 +243,7 @@ export class ResponseRelay {
       upgradeHeaders +
       this.#addedLines(status) +
       this.#sink.connectionLines(this.isUndelimited || isUnread);
-    return this.changes === undefined ? head.completedBy(ending) : this.#changed(lines) + ending;
+    return this.#changed(lines) + ending;
   }
 
   /** Applies a rule's header changes. @param lines the status line, which stays unchanged, and the header lines */

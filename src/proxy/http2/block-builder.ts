@@ -81,9 +81,11 @@ export class HeaderBlockBuilder {
     this.length += to - from;
   }
 
-  finish(): Buffer {
-    const block = Buffer.allocUnsafe(this.length);
+  /** @param suffix an encoded field that does not count towards the size limit */
+  finish(suffix?: Buffer): Buffer {
+    const block = Buffer.allocUnsafe(this.length + (suffix?.length ?? 0));
     copyBytes(room, 0, this.length, block, 0);
+    if (suffix !== undefined) block.set(suffix, this.length);
     return block;
   }
 

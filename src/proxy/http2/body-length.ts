@@ -1,4 +1,4 @@
-import { CONTENT_LENGTH_PATTERN } from "../http1-parser/body-framing.ts";
+import { parseBodyLength } from "../http1-parser/body-framing.ts";
 
 /** The length of a body that has no Content-Length. */
 export const UNKNOWN_LENGTH = Number.POSITIVE_INFINITY;
@@ -7,9 +7,7 @@ export const INVALID_LENGTH_MESSAGE = "Content-Length is repeated, or not a whol
 
 /** @param known the length from an earlier Content-Length. @returns NaN for a repeated or invalid header. */
 export function parseContentLength(value: string, known: number): number {
-  return known === UNKNOWN_LENGTH && CONTENT_LENGTH_PATTERN.test(value)
-    ? Number(value)
-    : Number.NaN;
+  return known === UNKNOWN_LENGTH ? parseBodyLength(value) : Number.NaN;
 }
 
 /**

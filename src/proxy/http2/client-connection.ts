@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import type { AdmissionQueues } from "../../shared/listener/admission.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
+import { readBorrowedBytes } from "../connections/socket-reader.ts";
 import { admitRequestHead, badRequestResponse } from "../http1/admission.ts";
 import { addDateIfPublic } from "../http1-parser/refusal.ts";
 import type { ClientConnectionRelay, RelayContext } from "../relay/relay-context.ts";
@@ -29,8 +30,7 @@ import { Http2Connection, undecodableBlockFault } from "./http2-connection.ts";
 import { Http2Exchange } from "./http2-exchange.ts";
 import { Http2Stream } from "./http2-stream.ts";
 import { ClientKeepalive } from "./liveness.ts";
-import { CachingRequestBlockReader } from "./repeated-blocks.ts";
-import type { RequestHeaderBlock } from "./request-block.ts";
+import { RequestHeaderBlock } from "./request-block.ts";
 import { ForwardingHeaderBuilder } from "./request-origin.ts";
 import { readTrailers } from "./request-trailers.ts";
 import { ShedRequestCache } from "./shed-outlines.ts";
@@ -76,7 +76,7 @@ export class Http2ClientConnection
   readonly admission: AdmissionQueues;
   readonly #context: RelayContext;
   readonly #socket: Socket;
-  readonly #blocks: CachingRequestBlockReader;
+  readonly #origin: ForwardingHeaderBuilder;
   readonly #outlines: ShedRequestCache;
   #prefaceLeft = CLIENT_PREFACE.length;
   #guard = new FloodGuard();
@@ -105,11 +105,11 @@ export class Http2ClientConnection
     origin.isTrusted = context.trusts?.(this.address) ?? true;
     this.isPublic = context.trusts !== undefined;
     origin.isPublic = this.isPublic;
-    this.#blocks = new CachingRequestBlockReader(this.reader, origin);
+    this.#origin = origin;
     this.#outlines = new ShedRequestCache(this.reader, origin, context.admission.streams);
     // Detects dead clients: calls without a deadline may be silent for hours, and drains wait for them.
     socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
-    socket.on("data", (more: Buffer) => this.#received(more));
+    readBorrowedBytes(socket, (more) => this.#received(more));
     socket.on("end", () => this.#ended());
     socket.on("drain", () => {
       this.output.isBlocked = false;
@@ -163,12 +163,12 @@ export class Http2ClientConnection
       this.#open(id, outline, isEnd, true);
       return;
     }
-    const request = this.#blocks.read(bytes, from, to);
+    const request = RequestHeaderBlock.read(this.reader, bytes, from, to, this.#origin);
     if (request === undefined) throw undecodableBlockFault(this.reader);
     const isShed = isShedOnArrival(this.admission.streams, request);
     this.#open(id, request, isEnd, isShed);
     // Do not cache a request with an invalid token. Similar requests with a valid token would get the same error.
-    if (isShed && request.admitted !== undefined) this.#outlines.remember(bytes, from, to);
+    if (isShed && request.isAdmitted) this.#outlines.remember(bytes, from, to);
   }
 
   #open(id: number, request: RequestHeaderBlock, isEnd: boolean, isShed: boolean): void {
@@ -204,6 +204,7 @@ export class Http2ClientConnection
       refuseStream(stream, request, addDateIfPublic(target, this.isPublic));
       return;
     }
+    request.isAdmitted = true;
     const exchange = new Http2Exchange(pools, stream, request, target, this);
     stream.user = exchange;
     if (!stream.hasPeerEnded) {

@@ -1,5 +1,5 @@
-/** Up to this length a loop is faster than `copy`, which allocates an object per call. */
-const LOOPED_BYTES = 200;
+/** Up to this length a loop is faster than a call into Node. */
+const LOOPED_BYTES = 32;
 
 /** Copies `source` from `from` to `to` into `target`, which must have room for it. */
 export function copyBytes(
@@ -17,7 +17,12 @@ export function copyBytes(
 }
 
 /** Whether the range starts with `prefix`. A loop, because calling `Buffer.compare` costs more than 100 comparisons. */
-export function startsWithBytes(bytes: Buffer, from: number, to: number, prefix: Buffer): boolean {
+export function startsWithBytes(
+  bytes: Buffer,
+  from: number,
+  to: number,
+  prefix: Uint8Array,
+): boolean {
   const { length } = prefix;
   if (to - from < length) return false;
   for (let i = 0; i < length; i++) if (prefix[i] !== bytes[from + i]) return false;

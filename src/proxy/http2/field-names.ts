@@ -42,7 +42,7 @@ export interface FieldName {
   readonly kind: FieldKind;
 }
 
-const READ: ReadonlySet<string> = new Set<FieldKind>([
+const READ: readonly FieldKind[] = [
   ":authority",
   ":method",
   ":path",
@@ -65,7 +65,7 @@ const READ: ReadonlySet<string> = new Set<FieldKind>([
   "x-forwarded-proto",
   "x-weir-reason",
   "x-weir-refused-by",
-]);
+];
 
 const HOP: ReadonlySet<string> = new Set([
   "connection",
@@ -83,12 +83,10 @@ const NAME = /^:?[!#$%&'*+\-.^_`|~0-9a-z]+$/;
 
 export const INVALID_NAME_MESSAGE = "a header's name is invalid, or not in lower case";
 
-function isRead(text: string): text is FieldKind {
-  return READ.has(text);
-}
-
 function kindOf(text: string): FieldKind {
-  if (isRead(text)) return text;
+  // Return the constant instead of the decoded text, because V8 compares constants by address.
+  const read = READ.find((kind) => kind === text);
+  if (read !== undefined) return read;
   if (!NAME.test(text)) return "invalid";
   if (HOP.has(text)) return "hop";
   const hyphenated = text.replaceAll("_", "-");

@@ -1,14 +1,12 @@
+import { readLatin1 } from "../http1-parser/latin1.ts";
 import { classifyFieldName, type FieldName } from "./field-names.ts";
 import { HeaderTable } from "./header-table.ts";
 import { decodeHuffman, huffmanHasControlChars, isControlChar } from "./huffman.ts";
+import { decodeFieldName } from "./name-cache.ts";
 import { STATIC_FIELDS } from "./static-table.ts";
 
 /** The upper bound for a valid length or index. */
 const MAX_NUMBER = 2 ** 24;
-
-/** The size of the name cache. Real programs use a few hundred names, but a client could send random ones. */
-const MAX_KNOWN_NAMES = 1_000;
-const MAX_KNOWN_NAME_BYTES = 100;
 
 /**
  * Limits the decoded size of a block's references to earlier fields. A one-byte reference can stand for thousands of
@@ -21,10 +19,6 @@ const HUFFMAN = 0x80;
 const CONTROLS = /[^\t -~\x80-\xff]/;
 
 const NO_NAME = classifyFieldName("");
-
-/** Known names by their encoded bytes, with and without Huffman coding. */
-const plainNames = new Map<string, FieldName>();
-const codedNames = new Map<string, FieldName>();
 
 /**
  * Reads the header blocks of one direction of a connection, field by field. All blocks must be read in order and to
@@ -51,11 +45,6 @@ export class HeaderReader {
   #isCoded = false;
   #hasFields = false;
   #referredBytes = 0;
-
-  /** Counts changes to the dynamic table. Identical blocks decode identically while the count stays the same. */
-  get tableChangeCount(): number {
-    return this.#table.changeCount;
-  }
 
   /** Whether the dynamic table is enabled, so that later blocks may refer to earlier ones. */
   get hasTable(): boolean {
@@ -139,20 +128,9 @@ export class HeaderReader {
     const start = this.fieldEnd;
     this.fieldEnd += length;
     if (length < 0 || this.fieldEnd > this.#end) return false;
-    const known = isCoded ? codedNames : plainNames;
-    const key = this.#bytes.toString("latin1", start, this.fieldEnd);
-    const name = known.get(key);
-    if (name !== undefined) {
-      this.name = name;
-      return true;
-    }
-    const text = isCoded ? decodeHuffman(this.#bytes, start, this.fieldEnd) : key;
-    if (text === undefined) return false;
-    this.name = classifyFieldName(text);
-    if (key.length > MAX_KNOWN_NAME_BYTES) return true;
-    if (known.size >= MAX_KNOWN_NAMES) known.clear();
-    known.set(key, this.name);
-    return true;
+    const name = decodeFieldName(this.#bytes, start, this.fieldEnd, isCoded);
+    this.name = name ?? NO_NAME;
+    return name !== undefined;
   }
 
   /**
@@ -172,7 +150,7 @@ export class HeaderReader {
   }
 
   #text(from: number, to: number, isCoded: boolean): string {
-    if (!isCoded) return this.#bytes.toString("latin1", from, to);
+    if (!isCoded) return readLatin1(this.#bytes, from, to);
     return decodeHuffman(this.#bytes, from, to) ?? "";
   }
 

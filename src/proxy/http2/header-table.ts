@@ -13,7 +13,6 @@ export interface TableEntry {
 
 /** The dynamic table of one direction of a connection. Source: RFC 7541, 2.3.2. */
 export class HeaderTable {
-  changeCount = 0;
   #entries: TableEntry[] = [];
   #bytes = 0;
   #maxBytes = DEFAULT_TABLE_BYTES;
@@ -29,7 +28,6 @@ export class HeaderTable {
   }
 
   add(name: FieldName, value: string): void {
-    this.changeCount++;
     this.#entries.push({ name, value });
     this.#bytes += name.text.length + value.length + ENTRY_BYTES;
     this.#evict();
@@ -38,7 +36,6 @@ export class HeaderTable {
   /** @returns `false` for an invalid size, or one above the receiver's limit. */
   resize(maxBytes: number): boolean {
     if (maxBytes < 0 || maxBytes > DEFAULT_TABLE_BYTES) return false;
-    this.changeCount++;
     this.#maxBytes = maxBytes;
     this.#evict();
     return true;

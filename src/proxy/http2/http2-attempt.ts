@@ -42,6 +42,8 @@ import type { WindowBudget } from "./window-budget.ts";
  */
 const MAX_WAIT_SHARE = 1 / 8;
 
+const NOTHING = Buffer.alloc(0);
+
 /** What an attempt waits for: a connection, the response's head, or the rest of the response. */
 type Phase = "connecting" | "asked" | "relaying" | "over";
 
@@ -52,7 +54,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   readonly #pool: Http2Pool;
   readonly #limits: AttemptLimits;
   readonly #listener: AttemptListener;
-  #block: Buffer = Buffer.alloc(0);
+  #block: Buffer = NOTHING;
   #phase: Phase = "connecting";
   #connection: Http2EndpointConnection | undefined;
   #stream: Http2Stream | undefined;

@@ -1,3 +1,4 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeHuffman, huffmanHasControlChars } from "./huffman.ts";
 
@@ -50,3 +51,16 @@ test.each([
     expect(huffmanHasControlChars(bytes, 0, bytes.length)).toBe(isControl);
   },
 );
+
+test("the Huffman validator agrees with the decoder, also on long code words", () => {
+  const byte = fc.oneof(fc.nat(255), fc.constantFrom(0xff, 0xff, 0xff, 0xfe, 0xfb, 0xf7));
+  fc.assert(
+    fc.property(fc.array(byte, { maxLength: 8 }), (numbers) => {
+      const bytes = Buffer.from(numbers);
+      const text = decodeHuffman(bytes, 0, bytes.length);
+      const hasControls = text === undefined ? undefined : /[^\t -~\x80-\xff]/.test(text);
+      return huffmanHasControlChars(bytes, 0, bytes.length) === hasControls;
+    }),
+    { numRuns: 5_000, examples: [[[0xff, 0xff, 0xff, 0xfb]], [[0xff, 0xff, 0xff, 0xff, 0x1f]]] },
+  );
+});

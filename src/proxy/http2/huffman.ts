@@ -3,6 +3,8 @@
  * the code words define it.
  */
 
+import { readLatin1 } from "../http1-parser/latin1.ts";
+
 /** The Huffman code length of each character, in bits; `23*5` means five times 23. The last is the end-of-string symbol. */
 const WORD_LENGTHS =
   "13 23 28*7 24 30 28*2 30 28*8 30 28*9 6 10*2 12 13 6 8 11 10*2 8 11 8 6*3 5*3 6*7 7 8 15 6 12 10 13 6 7*22 8 7 8 " +
@@ -103,23 +105,36 @@ export function isControlChar(code: number): boolean {
   return (code < 0x20 && code !== 0x09) || code === 0x7f;
 }
 
+/**
+ * The validator's state after a control character or an invalid code word. It is the deepest node of the tree, from
+ * which only a control character and the end-of-string symbol can be reached.
+ */
+const SUSPECT = 255;
+
+/** The validator's next state, by state and byte. It is filled on first use, because many agents never see HTTP/2. */
+const BYTE_STEPS = new Uint8Array(256 * 256);
+const IS_PADDING = Uint8Array.from(nodes, ({ isPadding }) => Number(isPadding));
+
+function fillByteSteps(): void {
+  for (let index = 0; index < BYTE_STEPS.length; index++) {
+    const first = STEPS[index >> 4] ?? 0;
+    const second = STEPS[((first & NEXT_STATE) << 4) | (index & 15)] ?? 0;
+    BYTE_STEPS[index] = (first | second) & (IS_WRONG | IS_CONTROL) ? SUSPECT : second & NEXT_STATE;
+  }
+}
+
 /** @returns whether the text contains control characters; `undefined` for an invalid encoding. */
 export function huffmanHasControlChars(
   bytes: Uint8Array,
   from: number,
   to: number,
 ): boolean | undefined {
-  let step = MAY_END;
-  let seen = 0;
-  for (let at = from; at < to; at++) {
-    const byte = bytes[at] ?? 0;
-    step = STEPS[((step & NEXT_STATE) << 4) | (byte >> 4)] ?? 0;
-    seen |= step;
-    step = STEPS[((step & NEXT_STATE) << 4) | (byte & 15)] ?? 0;
-    seen |= step;
-  }
-  if ((seen & IS_WRONG) !== 0 || (step & MAY_END) === 0) return undefined;
-  return (seen & IS_CONTROL) !== 0;
+  const steps = BYTE_STEPS;
+  if (steps[SUSPECT << 8] !== SUSPECT) fillByteSteps();
+  let state = 0;
+  for (let at = from; at < to; at++) state = steps[(state << 8) | (bytes[at] as number)] as number;
+  if (state === SUSPECT) return decodeHuffman(bytes, from, to) === undefined ? undefined : true;
+  return IS_PADDING[state] === 1 ? false : undefined;
 }
 
 /** The shortest code word has five bits. */
@@ -143,5 +158,5 @@ export function decodeHuffman(bytes: Uint8Array, from: number, to: number): stri
     if (step >> CHARACTER_SHIFT !== 0) text[length++] = (step >> CHARACTER_SHIFT) - 1;
     if ((step & IS_WRONG) !== 0) return undefined;
   }
-  return (step & MAY_END) === 0 ? undefined : text.toString("latin1", 0, length);
+  return (step & MAY_END) === 0 ? undefined : readLatin1(text, 0, length);
 }

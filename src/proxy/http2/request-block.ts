@@ -1,8 +1,6 @@
 import { REPORT_FORMAT_HEADER } from "../../balancing/core/orca-report.ts";
-import type { RequestTarget } from "../../routing/core/request-target.ts";
 import type { RoutedPath } from "../exchange.ts";
 import type { AdmissionFields } from "../http1/admission.ts";
-import type { Refusal } from "../http1-parser/refusal.ts";
 import type { HeadParseError } from "../http1-parser/request-head.ts";
 import { isRemovedAtEdge } from "../relay/forwarding-headers.ts";
 import {
@@ -22,6 +20,14 @@ import { HeaderReader } from "./header-reader.ts";
 import type { ForwardingHeaderBuilder } from "./request-origin.ts";
 
 const NOTHING = Buffer.alloc(0);
+
+const USUAL_REPORT_FIELD = encodeLiteralField(
+  REPORT_FORMAT_HEADER.name,
+  REPORT_FORMAT_HEADER.value,
+);
+
+/** Bits for the fields that may occur only once. */
+const ONCE = { method: 1, path: 2, authority: 4, scheme: 8, host: 16 };
 
 /** Visible characters and bytes above 0x7f, without a fragment. */
 const PATH = /^(?:\/[!"$-~\x80-\xff]*|\*)$/;
@@ -51,17 +57,15 @@ export class RequestHeaderBlock implements AdmissionFields {
   reportFormat = "";
   forwardedFor = "";
   proxyAuthorization = "";
-  admitted: RequestTarget | Refusal | undefined;
-  /** The block to send to endpoints. It does not use the HPACK dynamic table. */
-  bytes: Buffer = NOTHING;
+  isAdmitted = false;
   /** Why the request is refused; `undefined` if it is valid. */
   fault: HeadParseError | undefined;
   #forwardedHost = "";
   #forwardedProto = "";
   #forwardedPrefix = "";
   #scheme = "";
-  /** The concatenated names of the fields seen so far that may occur only once. */
-  #said = "";
+  /** The `ONCE` bits of the fields that were read so far. */
+  #seen = 0;
   #hasFields = false;
   /** Position of the path's field in `bytes`. */
   #pathStart = 0;
@@ -70,8 +74,9 @@ export class RequestHeaderBlock implements AdmissionFields {
   #traceStart = 0;
   #traceEnd = 0;
   #traceCount = 0;
-  /** Caches this block with the header that asks for a load report. A client rarely changes the report format. */
-  #asking: { readonly format: string; readonly bytes: Buffer } | undefined;
+  /** `bytes` followed by `USUAL_REPORT_FIELD`, which most requests need. It is empty if the field is unlikely to be needed. */
+  #withUsualReport: Buffer = NOTHING;
+  #bytes: Buffer | undefined;
 
   /**
    * @param reader the connection's reader. It reads the block to its end, even if the block is invalid.
@@ -97,9 +102,16 @@ export class RequestHeaderBlock implements AdmissionFields {
     sharedBlockBuilder.finishCopy(reader);
     sharedBlockBuilder.add(block.#forwardedFields(origin));
     block.fault = block.#findFault();
-    block.bytes = sharedBlockBuilder.finish();
-    if (block.#traceCount === 0) block.#traceStart = block.#traceEnd = block.bytes.length;
+    if (block.#traceCount === 0) block.#traceStart = block.#traceEnd = sharedBlockBuilder.length;
+    if (block.isGrpc || block.reportFormat !== "") block.#bytes = sharedBlockBuilder.finish();
+    else block.#withUsualReport = sharedBlockBuilder.finish(USUAL_REPORT_FIELD);
     return block;
+  }
+
+  /** The block to send to endpoints. It does not use the HPACK dynamic table. */
+  get bytes(): Buffer {
+    this.#bytes ??= this.#withUsualReport.subarray(0, -USUAL_REPORT_FIELD.length);
+    return this.#bytes;
   }
 
   /** Creates a minimal copy with another path, only for rejecting the request. Returns `undefined` for an invalid path. */
@@ -110,7 +122,7 @@ export class RequestHeaderBlock implements AdmissionFields {
     outline.method = this.method;
     outline.host = this.host;
     outline.proxyAuthorization = this.proxyAuthorization;
-    outline.bytes = this.bytes;
+    outline.#bytes = this.bytes;
     return outline;
   }
 
@@ -119,8 +131,10 @@ export class RequestHeaderBlock implements AdmissionFields {
     // Clients may split cookies into several fields. Source: RFC 9113, 8.2.3.
     const separator = name === "cookie" ? "; " : ", ";
     let value = "";
-    for (const [field, text] of this.fields()) {
-      if (field === name) value = value === "" ? text : value + separator + text;
+    fieldReader.begin(this.bytes, 0, this.bytes.length);
+    while (fieldReader.next()) {
+      if (fieldReader.name.text === name)
+        value += (value === "" ? "" : separator) + fieldReader.value;
     }
     return value;
   }
@@ -147,7 +161,7 @@ export class RequestHeaderBlock implements AdmissionFields {
     let bytes = this.#withPath(route, format, traceparent);
     const { changes } = route;
     if (changes === undefined) return bytes;
-    const hostField = this.#said.includes(":authority") ? ":authority" : "host";
+    const hostField = this.#seen & ONCE.authority ? ":authority" : "host";
     if (changes.host !== undefined) bytes = replaceHeaderBlockValue(bytes, hostField, changes.host);
     return changes.request === undefined ? bytes : applyHeaderBlockChanges(bytes, changes.request);
   }
@@ -174,14 +188,9 @@ export class RequestHeaderBlock implements AdmissionFields {
   }
 
   #askingFor(format: string): Buffer {
-    if (this.#asking?.format !== format) {
-      const bytes = Buffer.concat([
-        this.bytes,
-        encodeLiteralField(REPORT_FORMAT_HEADER.name, format),
-      ]);
-      this.#asking = { format, bytes };
-    }
-    return this.#asking.bytes;
+    if (format === REPORT_FORMAT_HEADER.value && this.#withUsualReport !== NOTHING)
+      return this.#withUsualReport;
+    return Buffer.concat([this.bytes, encodeLiteralField(REPORT_FORMAT_HEADER.name, format)]);
   }
 
   /** Interprets a field. @returns whether it is sent to endpoints. */
@@ -207,8 +216,8 @@ export class RequestHeaderBlock implements AdmissionFields {
         return true;
       case "host":
         // `:authority` takes precedence over Host.
-        if (this.#said.includes(":authority")) return false;
-        this.#sayOnce(kind);
+        if (this.#seen & ONCE.authority) return false;
+        this.#allowOnce(ONCE.host, kind);
         this.host = reader.value;
         return true;
       case "te":
@@ -260,20 +269,23 @@ export class RequestHeaderBlock implements AdmissionFields {
     if (this.#hasFields) this.#refuse("a pseudo-header follows a header");
     const { value } = reader;
     const { kind, text } = reader.name;
-    if (kind !== ":unknown") this.#sayOnce(kind);
     switch (kind) {
       case ":method":
+        this.#allowOnce(ONCE.method, kind);
         this.method = value;
         return true;
       case ":path":
+        this.#allowOnce(ONCE.path, kind);
         this.target = value;
         this.#pathStart = sharedBlockBuilder.positionOf(reader);
         this.#pathEnd = this.#pathStart + lengthOf(reader);
         return true;
       case ":authority":
+        this.#allowOnce(ONCE.authority, kind);
         this.host = value;
         return true;
       case ":scheme":
+        this.#allowOnce(ONCE.scheme, kind);
         this.#scheme = value;
         return true;
       default:
@@ -282,24 +294,27 @@ export class RequestHeaderBlock implements AdmissionFields {
     }
   }
 
-  #sayOnce(name: string): void {
-    if (this.#said.includes(name)) this.#refuse(`there is more than one ${name}`);
-    else this.#said += name;
+  #allowOnce(bit: number, name: string): void {
+    if (this.#seen & bit) this.#refuse(`there is more than one ${name}`);
+    this.#seen |= bit;
   }
 
   #forwardedFields(origin: ForwardingHeaderBuilder): Buffer {
-    const last = { for: this.forwardedFor, proto: this.#forwardedProto, host: this.#forwardedHost };
-    if (last.for === "" && last.proto === "" && last.host === "")
-      return origin.fieldsFor(this.host);
-    return origin.fieldsBehind(last, this.host);
+    return origin.fieldsFor(
+      this.forwardedFor,
+      this.#forwardedProto,
+      this.#forwardedHost || this.host,
+    );
   }
 
   #findFault(): HeadParseError | undefined {
     if (this.method === "CONNECT") {
       return { status: 405, message: "CONNECT is understood in HTTP/1.1 only" };
     }
-    if (!METHOD.test(this.method)) this.#refuse("the method is missing or invalid");
-    if (!SCHEME.test(this.#scheme)) this.#refuse("the scheme is missing or invalid");
+    if (this.method !== "GET" && !METHOD.test(this.method))
+      this.#refuse("the method is missing or invalid");
+    if (this.#scheme !== "http" && !SCHEME.test(this.#scheme))
+      this.#refuse("the scheme is missing or invalid");
     if (!PATH.test(this.target)) {
       this.#refuse("the path is missing, or holds a space, a control character or a #");
     }

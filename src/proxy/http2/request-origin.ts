@@ -1,18 +1,12 @@
 import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import { CALLER_HEADER, CALLER_REGION_HEADER } from "../../shared/core/mesh-tls.ts";
 import { PUBLIC_REQUEST_HEADER } from "../core/public-request.ts";
+import { appendToCommaList } from "../http1-parser/connection-options.ts";
 import { encodeLiteralField } from "./block-builder.ts";
 
 const NOTHING = Buffer.alloc(0);
 
 const PUBLIC_FIELD = encodeLiteralField(PUBLIC_REQUEST_HEADER, "1");
-
-/** Values of the X-Forwarded headers from earlier proxies; `""` for missing ones. */
-export interface ForwardedHeaders {
-  readonly for: string;
-  readonly proto: string;
-  readonly host: string;
-}
 
 /** Builds the X-Forwarded headers and the caller header for the requests of one connection. */
 export class ForwardingHeaderBuilder {
@@ -23,9 +17,8 @@ export class ForwardingHeaderBuilder {
   readonly #address: string;
   readonly #scheme: "http" | "https";
   readonly #callerField: Buffer;
-  /** The latest host, whose headers are cached because most connections use one host. */
-  #host: string | undefined;
-  #fields: Buffer = NOTHING;
+  /** The latest result of `fieldsFor`. Most connections carry the requests of one client to one host. */
+  #latest: { clients: string; proto: string; host: string; fields: Buffer } | undefined;
 
   /** @param address the client's IP address; `""` on a unix socket. @param scheme of the client's connection. */
   constructor(address: string, scheme: "http" | "https", caller?: InboundCaller) {
@@ -37,23 +30,21 @@ export class ForwardingHeaderBuilder {
     this.#scheme = scheme;
   }
 
-  /** Returns the encoded headers for a request that passed through no other proxy. */
-  fieldsFor(host: string): Buffer {
-    if (host !== this.#host) {
-      this.#fields = this.fieldsBehind({ for: "", proto: "", host: "" }, host);
-      this.#host = host;
-    }
-    return this.#fields;
+  /** Returns the encoded headers. The arguments are the X-Forwarded values of earlier proxies, or `""`. */
+  fieldsFor(clients: string, proto: string, host: string): Buffer {
+    const latest = this.#latest;
+    if (latest?.host === host && latest.clients === clients && latest.proto === proto)
+      return latest.fields;
+    const fields = this.#encode(appendToCommaList(clients, this.#address), proto, host);
+    this.#latest = { clients, proto, host, fields };
+    return fields;
   }
 
-  /** Returns the encoded headers for a request from another proxy, extending that proxy's values. */
-  fieldsBehind(last: ForwardedHeaders, host: string): Buffer {
-    const clients = [last.for, this.#address].filter((text) => text !== "").join(", ");
-    const outerHost = last.host || host;
+  #encode(clients: string, proto: string, host: string): Buffer {
     return Buffer.concat([
       clients === "" ? NOTHING : encodeLiteralField("x-forwarded-for", clients),
-      encodeLiteralField("x-forwarded-proto", last.proto || this.#scheme),
-      outerHost === "" ? NOTHING : encodeLiteralField("x-forwarded-host", outerHost),
+      encodeLiteralField("x-forwarded-proto", proto || this.#scheme),
+      host === "" ? NOTHING : encodeLiteralField("x-forwarded-host", host),
       this.#callerField,
       this.isPublic ? PUBLIC_FIELD : NOTHING,
     ]);

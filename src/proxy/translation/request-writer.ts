@@ -1,4 +1,4 @@
-import { BodyFraming, CONTENT_LENGTH_PATTERN } from "../http1-parser/body-framing.ts";
+import { BodyFraming, parseBodyLength } from "../http1-parser/body-framing.ts";
 import { encodeLiteralField } from "../http2/block-builder.ts";
 import { GRPC_CONTENT_TYPE } from "../http2/request-block.ts";
 import { parseEndToEndHeaders } from "./answer-reader.ts";
@@ -45,5 +45,5 @@ export function translateRequest(head: string): TranslatedRequest {
 
 function bodyOf(lines: string, length: string): BodyFraming {
   if (/^transfer-encoding:/im.test(lines)) return new BodyFraming("chunked");
-  return new BodyFraming("length", CONTENT_LENGTH_PATTERN.test(length) ? Number(length) : 0);
+  return new BodyFraming("length", parseBodyLength(length) || 0);
 }

@@ -1,13 +1,11 @@
 import type { RequestCarrier } from "../connections/endpoint-connection.ts";
 import type { AttemptLimits } from "../exchange.ts";
 import type { ConnectionWaiter, Http1ConnectionSource } from "../http1/connection-pool.ts";
-import { ResponseHeadCache } from "../http1/response-head.ts";
 import type { Http2Pool, StreamWaiter } from "../http2/connection-pool.ts";
 import type { Http2EndpointConnection } from "../http2/endpoint-connection.ts";
 import { StreamCarrier } from "./stream-carrier.ts";
 
 export class StreamRequestPool implements Http1ConnectionSource, StreamWaiter {
-  readonly heads = new ResponseHeadCache();
   readonly #pool: Http2Pool;
   readonly #fallback: (() => Http1ConnectionSource) | undefined;
   /** Set once the request uses the fallback. */

@@ -14,23 +14,11 @@ const WORD = /^(?:[A-Za-z_.$~-][\w.:$~-]{0,63})?$/;
 /** Matches likely ids: three digits, a long alphanumeric run with a digit, or a random token with many capitals. */
 const LOOKS_LIKE_ID = /\d\D*\d\D*\d|(?=[A-Za-z\d]{16})[A-Za-z]*\d|(?:[A-Z][a-z]{0,2}){7}/;
 
-/**
- * Caches the last operation name, because consecutive requests often repeat a target. Reusing the string also reuses
- * its hash in counter lookups.
- */
-const latest = { traffic: "", method: "", target: "", name: "" };
-
 /** Returns a request's operation name, such as `shop.v1.Orders/Get` or `GET /orders/:id`; `""` for TCP. */
 export function operationOf(traffic: TrafficKind, method: string, target: string): string {
   if (traffic === "tcp") return "";
-  if (target === latest.target && method === latest.method && traffic === latest.traffic)
-    return latest.name;
   const name = traffic === "grpc" ? callName(target) : requestName(method, withoutQuery(target));
-  latest.traffic = traffic;
-  latest.method = method;
-  latest.target = target;
-  latest.name = name.length > MAX_OPERATION_LENGTH ? OTHER_OPERATION : name;
-  return latest.name;
+  return name.length > MAX_OPERATION_LENGTH ? OTHER_OPERATION : name;
 }
 
 /** Names the operation after a named rule with a regex path. Users can thereby group paths whose ids are not detected. */

@@ -15,7 +15,7 @@ const UNKNOWN_TO_SERVICE: ReadonlySet<string> = new Set(["404", "405", "UNIMPLEM
 
 export class OperationNameLimiter {
   /** The admitted names, and whether each was used since the last `forgetIdle`. */
-  readonly #admitted = new Map<string, { isUsed: boolean }>();
+  readonly #admitted = new Map<string, { readonly name: string; isUsed: boolean }>();
   /** The names seen only once. Stored as hashes, because a sliced string would keep all request headers in memory. */
   readonly #seenOnce = new Set<number>();
 
@@ -28,14 +28,15 @@ export class OperationNameLimiter {
     const known = this.#admitted.get(name);
     if (known !== undefined) {
       known.isUsed = true;
-      return name;
+      // Later lookups compare the stored string by address.
+      return known.name;
     }
     const isDoubtful = UNKNOWN_TO_SERVICE.has(cause);
     const { size } = this.#admitted;
     if (size >= (isDoubtful ? ADMITTED_AT_ONCE : MAX_OPERATIONS)) return OTHER_OPERATION;
     const mustRepeat = isDoubtful || size >= ADMITTED_AT_ONCE;
     if (mustRepeat && count === 1 && !this.#isRepeated(name)) return OTHER_OPERATION;
-    this.#admitted.set(name, { isUsed: true });
+    this.#admitted.set(name, { name, isUsed: true });
     return name;
   }
 
