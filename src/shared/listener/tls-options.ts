@@ -9,12 +9,13 @@ export const HANDSHAKE_TIMEOUT_MS = 10_000;
 const [OPENSSL_MAJOR = 0, OPENSSL_MINOR = 0] = process.versions.openssl.split(".").map(Number);
 
 /**
- * Lets a server use the key share that a client has sent. By default, Node 24 can reject an X25519 share in favour of P-384, which
- * adds a round trip and a much slower key exchange. The syntax needs OpenSSL 3.5, and keeps all default groups available.
+ * Makes a server choose a cheap key exchange if the client supports one, even if that takes a round trip for another key share.
+ * P-384 blocks the event loop for milliseconds, so a burst of such handshakes delays all requests. The syntax needs OpenSSL 3.5,
+ * and keeps all default groups available.
  */
 export const SERVER_TLS_GROUPS: string =
   OPENSSL_MAJOR * 100 + OPENSSL_MINOR >= 305
-    ? "?X25519MLKEM768/?X25519:P-256:P-384/DEFAULT"
+    ? "?X25519MLKEM768/?X25519:P-256/P-384/DEFAULT"
     : "auto";
 
 /** TLS options for both ends of a mesh connection. AES-128 and X25519 cost less CPU than Node's defaults. */
