@@ -10,7 +10,16 @@ interface HeapLimits {
   readonly growthPercent: number;
 }
 
-/** The default heap limits. A smaller young generation costs 25 % more CPU, as open requests survive two collections. */
+/** The limits under light traffic. The young generation keeps its size, because its collections are rare anyway. */
+const QUIET: HeapLimits = { youngBytes: 0, growthPercent: 30 };
+
+/** A proxy that allocates this much in one second, which takes some thousand requests, counts as busy for a while. */
+const BUSY = { bytes: 24 * 2 ** 20, forMs: 30_000 };
+
+/** In a busy proxy, an old generation below this size may double, because each full collection delays requests. */
+const SMALL_HEAP_BYTES = 48 * 2 ** 20;
+
+/** The limits of a busy proxy. A smaller young generation costs 25 % more CPU, as open requests survive two collections. */
 const USUAL: HeapLimits = { youngBytes: 8 * 2 ** 20, growthPercent: 30 };
 
 /**
@@ -58,7 +67,17 @@ export function keepHeapSmall(): void {
  * `--max-semi-space-size` only at startup, so the growth factor is adjusted after each collection instead.
  */
 export function limitHeapGrowth(admission: AdmissionQueues): void {
-  followLimits(() => (admission.hadStreamBacklog ? WITH_BACKLOG : USUAL));
+  let [second, allocatedBytes, busyUntilMs] = [0, 0, 0];
+  followLimits((youngBytes, oldBytes, collections) => {
+    const nowMs = performance.now();
+    if (Math.floor(nowMs / 1_000) !== second)
+      [second, allocatedBytes] = [Math.floor(nowMs / 1_000), 0];
+    allocatedBytes += (collections * youngBytes) / 2;
+    if (allocatedBytes >= BUSY.bytes || admission.isOverloaded) busyUntilMs = nowMs + BUSY.forMs;
+    if (admission.hadStreamBacklog) return WITH_BACKLOG;
+    if (nowMs >= busyUntilMs) return QUIET;
+    return oldBytes < SMALL_HEAP_BYTES ? { ...USUAL, growthPercent: 100 } : USUAL;
+  });
 }
 
 /**
@@ -74,16 +93,22 @@ export function limitYoungGeneration(): () => void {
   };
 }
 
-function followLimits(limits: () => HeapLimits): PerformanceObserver {
+/** @param limits gets the sizes of both generations, and the number of collections since its last call */
+function followLimits(
+  limits: (youngBytes: number, oldBytes: number, collections: number) => HeapLimits,
+): PerformanceObserver {
   let flags = "";
-  const update = (): void => {
-    const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
-    const wanted = growthFlags(limits(), young?.space_size ?? 0);
+  const update = (collections: number): void => {
+    const spaces = getHeapSpaceStatistics();
+    const sizeOf = (name: string): number =>
+      spaces.find(({ space_name }) => space_name === name)?.space_size ?? 0;
+    const youngBytes = sizeOf("new_space");
+    const wanted = growthFlags(limits(youngBytes, sizeOf("old_space"), collections), youngBytes);
     if (wanted !== flags) setFlagsFromString(wanted);
     flags = wanted;
   };
-  update();
-  const observer = new PerformanceObserver(update);
+  update(0);
+  const observer = new PerformanceObserver((list) => update(list.getEntries().length));
   observer.observe({ type: "gc" });
   return observer;
 }

@@ -20,17 +20,24 @@ const PROGRAM = `
   }
   const admission = new AdmissionQueues();
   limitHeapGrowth(admission);
+  // The clock runs so fast that the same work counts as light traffic.
+  let nowMs = 0;
+  performance.now = () => (nowMs += 1_000);
+  const staysSmall = (await churn()) < 8;
+  performance.now = () => nowMs;
+  const busy = await churn();
   admission.requests.countRejection();
   const usual = await churn();
   admission.streams.countRejection();
-  console.log(JSON.stringify([usual, await churn()]));
+  console.log(JSON.stringify([staysSmall, busy, usual, await churn()]));
 `;
 
-test("a proxy enlarges V8's young generation beyond its usual limit only with a backlog of HTTP/2 requests", async () => {
+test("a proxy enlarges V8's young generation only when it is busy, and beyond its usual limit only with a backlog of HTTP/2 requests", async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [
     "--input-type=module",
+    "--semi-space-growth-factor=1",
     "-e",
     PROGRAM,
   ]);
-  expect(JSON.parse(stdout)).toEqual([8, 32]);
+  expect(JSON.parse(stdout)).toEqual([true, 8, 8, 32]);
 });
