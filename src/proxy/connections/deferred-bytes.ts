@@ -101,7 +101,12 @@ function end(this: BatchedSocket, ...args: unknown[]): BatchedSocket {
 
 /** The peer's last bytes precede a network error. After a local decision to close, they are dropped like unread bytes. */
 function destroy(this: BatchedSocket, error?: Error, ...rest: unknown[]): BatchedSocket {
-  if (error instanceof Error && "syscall" in error) this.deferredReads?.flush();
+  if (isTransportError(error)) this.deferredReads?.flush();
   this.deferredWrites?.flush();
   return Object.getPrototypeOf(this).destroy.call(this, error, ...rest);
+}
+
+/** Whether the kernel or OpenSSL has reported the error. Node 26 destroys a socket after a fatal TLS error. */
+function isTransportError(error: unknown): boolean {
+  return error instanceof Error && ("syscall" in error || "library" in error);
 }

@@ -5,6 +5,7 @@ import { closeIfLowOnFiles } from "../../shared/process/open-files.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import type { MuxStream } from "../mux/mux-stream.ts";
 import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
+import type { DeferredBytes } from "./deferred-bytes.ts";
 import { openEndpointSocket, type PoolTlsSupport } from "./endpoint-socket.ts";
 import { resetSocket } from "./reset-socket.ts";
 import { mustAwaitDrain, writeBorrowedBytes } from "./socket-writer.ts";
@@ -105,7 +106,7 @@ export class EndpointConnection implements RequestCarrier {
   /** The `performance.now()` time from which the current response counts as a stream. */
   streamSinceMs: number | undefined;
   /** The socket, exposed for protocols that write frames directly. */
-  socket: Socket & { readonly isDeaf?: boolean };
+  socket: Socket & { readonly isDeaf?: boolean; readonly deferredReads?: DeferredBytes };
   /** Releases the connection's permit under a limit that several processes share. Called on close. */
   releasePermit: (() => void) | undefined;
   readonly #owner: ConnectionOwner;
@@ -180,6 +181,14 @@ export class EndpointConnection implements RequestCarrier {
   get isUsable(): boolean {
     const { destroyed, readableEnded, isDeaf } = this.socket;
     return !destroyed && !readableEnded && !isDeaf;
+  }
+
+  /**
+   * Whether an idle HTTP/1.1 connection can carry another request. Bytes that wait in the batch would be mistaken for
+   * its response. Without a user, they close the connection.
+   */
+  get isReusable(): boolean {
+    return this.isUsable && this.socket.deferredReads?.isEmpty !== false;
   }
 
   write(head: string, body: Buffer): boolean {

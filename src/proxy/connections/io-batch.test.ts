@@ -1,5 +1,5 @@
 import { setImmediate as endOfTurn } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { IoBatch } from "./io-batch.ts";
 
 async function deferredShare(batch: IoBatch, readsPerTurn: number) {
@@ -32,4 +32,13 @@ test("all reads of a turn are processed before their results are sent in the sam
   }
   await endOfTurn();
   expect(events).toEqual(["read", "read", "writes", "frames"]);
+});
+
+test("a batch that opens under fake timers still ends", async () => {
+  const batch = new IoBatch();
+  vi.useFakeTimers();
+  batch.open();
+  vi.useRealTimers();
+  await new Promise(setImmediate);
+  expect(batch.isOpen).toBe(false);
 });

@@ -15,6 +15,9 @@ const MAX_CREDIT = 16;
 /** Under light traffic, this many reads are handled directly before batching is tried again. */
 const SKIPPED_READS = 64;
 
+/** Captured at load time, because a fake timer that never fires would leave the shared batch open for ever. */
+const atEndOfTurn = setImmediate;
+
 export class WorkList {
   #items: DeferredWork[] = [];
 
@@ -62,7 +65,7 @@ export class IoBatch {
   }
 
   open(): void {
-    if (!this.isOpen) setImmediate(this.#endTurn);
+    if (!this.isOpen) atEndOfTurn(this.#endTurn);
     this.isOpen = true;
   }
 

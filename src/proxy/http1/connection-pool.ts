@@ -114,7 +114,7 @@ export class Http1Pool
       connection !== undefined;
       connection = this.#idle.pop()
     ) {
-      if (connection.isUsable) return connection;
+      if (connection.isReusable) return connection;
     }
     this.#limits = limits;
     this.#waiting.add(waiter);
@@ -135,7 +135,7 @@ export class Http1Pool
     connection.idleSweeps = 0;
     connection.maxIdleSweeps = Math.min(keepAliveSeconds, MAX_KEEP_ALIVE_SECONDS) - 1;
     const isKept =
-      connection.isUsable && connection.maxIdleSweeps > 0 && this.#distrustSweeps === 0;
+      connection.isReusable && connection.maxIdleSweeps > 0 && this.#distrustSweeps === 0;
     const isLongLived = this.#longLived.size > 0 && this.#longLived.has(connection);
     const mustYield = this.#permits.mustYield(this.#waiting.size > 0);
     if (isKept && !isLongLived && !mustYield) this.#offer(connection);

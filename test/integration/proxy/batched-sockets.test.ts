@@ -1,11 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { buffer, text } from "node:stream/consumers";
 import { setImmediate as endOfTurn } from "node:timers/promises";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { EndpointConnection } from "../../../src/proxy/connections/endpoint-connection.ts";
 import { ioBatch } from "../../../src/proxy/connections/io-batch.ts";
 import { resetSocket } from "../../../src/proxy/connections/reset-socket.ts";
 import {
@@ -93,6 +94,21 @@ describe.each(["TCP", "TLS"])("a %s socket in a busy process", (kind) => {
     expect(await text(socket)).toBe("last words");
   });
 
+  if (kind === "TLS")
+    test("delivers the bytes that precede an invalid record", async () => {
+      const { peer, socket } = await connected();
+      let received = "";
+      readBorrowedBytes(socket, (bytes) => {
+        received += bytes;
+      });
+      // Node 26 destroys the socket itself, whereas earlier versions only report the error.
+      socket.on("error", (error) => socket.destroy(error));
+      peer.on("error", () => undefined).write("last words");
+      writeSync(Reflect.get(peer, "_handle").fd, "not a TLS record");
+      await new Promise((resolve) => socket.on("close", resolve));
+      expect(received).toBe("last words");
+    });
+
   test("stops reading small messages while it is paused", async () => {
     const { peer, socket } = await connected();
     readBorrowedBytes(socket, () => undefined);
@@ -123,4 +139,31 @@ describe.each(["TCP", "TLS"])("a %s socket in a busy process", (kind) => {
     });
     expect(await Promise.all(echoes)).not.toContain(false);
   });
+});
+
+test("an idle endpoint connection is not reusable while unexpected bytes wait in the batch", async () => {
+  const server = createServer((peer) => peer.write("HTTP/1.1 408 Request Timeout\r\n\r\n"));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  const address = { kind: "ip", value: "127.0.0.1" } as const;
+  const read = Promise.withResolvers<void>();
+  const busy = vi.spyOn(ioBatch, "takesRead").mockImplementation(() => {
+    ioBatch.open();
+    if (connection.socket.bytesRead > 0) read.resolve();
+    return true;
+  });
+  const owner = { connected: () => undefined, closed: () => undefined };
+  const target = { address, port, protocol: "http1", key: "idle" } as const;
+  const connection = new EndpointConnection(target, 5_000, owner);
+  onTestFinished(() => {
+    busy.mockRestore();
+    connection.destroy();
+    server.close();
+  });
+  await read.promise;
+  expect(connection.isReusable).toBe(false);
+  // HTTP/2 and multiplexed connections may receive frames at any time.
+  expect(connection.isUsable).toBe(true);
+  await endOfTurn();
+  expect(connection.socket.destroyed).toBe(true);
 });
