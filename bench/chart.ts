@@ -8,35 +8,19 @@ const COLOURS = { Envoy: "#1f7a5a", HAProxy: "#9aa5b1" };
 interface Comparison {
   readonly label: string;
   readonly bench: string;
-  /** The name of the figure, without the baseline's name at its end. */
-  readonly figure: string;
+  /** The end of the figure's name, after the baseline's name. */
+  readonly suffix?: string;
   readonly baselines: readonly (keyof typeof COLOURS)[];
-  readonly isLowerBetter?: boolean;
 }
 
 const BOTH = ["Envoy", "HAProxy"] as const;
 
 const COMPARISONS: readonly Comparison[] = [
-  { label: "HTTP/1.1 throughput at saturation", bench: "proxy", figure: "ratio", baselines: BOTH },
-  {
-    label: "CPU efficiency at 1,000 requests/s",
-    bench: "sidecar",
-    figure: "cpu_ratio",
-    baselines: BOTH,
-  },
-  {
-    label: "Gateway throughput with TLS and JWT",
-    bench: "gateway",
-    figure: "ratio",
-    baselines: ["Envoy"],
-  },
-  {
-    label: "Speed of serving 5,000 new TLS visitors",
-    bench: "overload",
-    figure: "crowd_time_ratio",
-    baselines: BOTH,
-    isLowerBetter: true,
-  },
+  { label: "HTTP/1.1 at saturation", bench: "proxy", baselines: BOTH },
+  { label: "HTTP/2 at saturation", bench: "proxy-h2", baselines: BOTH },
+  { label: "HTTP/1.1 at 1,000 requests/s", bench: "sidecar", baselines: BOTH },
+  { label: "Gateway with TLS and JWT", bench: "gateway", baselines: ["Envoy"] },
+  { label: "PostgreSQL over mutual TLS", bench: "tcp", suffix: "_pgbench", baselines: BOTH },
 ];
 
 const [WIDTH, LEFT, LONGEST_BAR, TOP, LINE, GAP] = [760, 270, 370, 44, 18, 14];
@@ -46,12 +30,12 @@ const results: (BenchResult & { readonly name: string })[] = readFileSync(0, "ut
   .filter((line) => line.startsWith("{"))
   .map((line) => JSON.parse(line));
 
-function ratioOf({ bench, figure, isLowerBetter }: Comparison, baseline: string): number {
-  const key = `${figure}_${baseline.toLowerCase()}`;
+function ratioOf({ bench, suffix = "" }: Comparison, baseline: string): number {
+  const key = `cpu_ratio_${baseline.toLowerCase()}${suffix}`;
   const value = Number(results.findLast(({ name }) => name === bench)?.figures[key]);
   if (!(value > 0))
     throw new Error(`the input has no ${key}; add the output of: npm run bench -- ${bench} --json`);
-  return isLowerBetter ? 1 / value : value;
+  return value;
 }
 
 const ratios = COMPARISONS.flatMap((one) => one.baselines.map((name) => ratioOf(one, name)));
@@ -60,7 +44,7 @@ const parts = [
   text(
     8,
     22,
-    "Weir relative to Envoy and HAProxy, with one worker each. Longer is better.",
+    "Weir's requests per CPU second, relative to Envoy and HAProxy. Longer is better.",
     "bold",
   ),
 ];

@@ -98,6 +98,7 @@ export async function gateway({ rounds, only, say }: ProxyOptions): Promise<Benc
         visitors.get(proxy)?.addFigures(into, prefix);
         if (measured === own) continue;
         figures[`ratio_${name}`] = round(own.requestsPerSecond / measured.requestsPerSecond);
+        figures[`cpu_ratio_${name}`] = round(measured.cpuUs / own.cpuUs);
         figures[`p99_ratio_${name}`] = round(own.p99Ms / measured.p99Ms);
       }
     });
