@@ -63,6 +63,8 @@ export interface AttemptListener {
    * attempt waits until its timeout.
    */
   keepsWaiting?(): boolean;
+  /** Called once a second while the attempt is queued for a draining endpoint. `true` ends the attempt as `pool-full`. */
+  mustLeaveQueue?(): boolean;
 
   /**
    * Called on the final response's headers, before anything is relayed. Returning `true` discards the response for a

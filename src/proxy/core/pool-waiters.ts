@@ -1,6 +1,8 @@
 export interface QueuedRequest {
   /** Returns true if the request has used so much of its deadline that fresher requests should go first. */
   yieldsToNewer?(): boolean;
+  /** Lets the request leave the queue, because the endpoint is draining and may reject it later. */
+  reconsider?(): void;
 }
 
 const LONG_WAIT_MS = 250;
@@ -61,6 +63,10 @@ export class PoolWaitQueue<Item extends QueuedRequest> {
     const [oldest] = this.#late;
     if (oldest !== undefined) this.#late.delete(oldest);
     return oldest;
+  }
+
+  reconsiderAll(): void {
+    for (const waiter of [...this.#late, ...this.#fresh.keys()]) waiter.reconsider?.();
   }
 
   takeLate(): Item[] {

@@ -256,10 +256,14 @@ test.each([0, 300, 600, 900])(
   },
 );
 
-test.each(["orders.weir", "orders--us.weir"])(
-  "a request for %s leaves the queue of a foreign instance that starts to drain, even on its last attempt",
-  (host) => {
-    const { publish, send } = anAgent([]);
+test.each([
+  ["orders.weir", 2],
+  ["orders--us.weir", 2],
+  ["orders.weir", 0],
+])(
+  "a request for %s leaves the queue of a foreign instance that starts to drain, even after all %i retries",
+  (host, retries) => {
+    const { publish, send } = anAgent([], { Policy: { retries: { attempts: retries } } });
     const attempts: { id: string; listener: AttemptListener }[] = [];
     const latest = () => attempts.at(-1) ?? expect.unreachable();
     send({
@@ -267,15 +271,15 @@ test.each(["orders.weir", "orders--us.weir"])(
       attempt: ({ address }, _limits, _route, _timeoutMs, listener) =>
         void attempts.push({ id: address.value, listener }),
     });
-    for (let i = 0; i < 2; i++) latest().listener.attemptEnded("pool-full", 0, "");
+    for (let i = 0; i < retries; i++) latest().listener.attemptEnded("pool-full", 0, "");
     const { id, listener } = latest();
-    expect(listener.keepsWaiting?.()).toBe(true);
+    expect([listener.keepsWaiting?.(), listener.mustLeaveQueue?.()]).toEqual([true, false]);
     const endpoints = [
       ...meshEndpoints("us", 4).filter((one) => one.id !== id),
       ...meshEndpoints("us", 4, { state: "draining" }).filter((one) => one.id === id),
     ];
     publish("orders--us", endpoints, importOf("us"));
-    expect(listener.keepsWaiting?.()).toBe(false);
+    expect([listener.keepsWaiting?.(), listener.mustLeaveQueue?.()]).toEqual([false, true]);
     listener.attemptEnded("pool-full", 0, "");
     expect(latest().id).not.toBe(id);
   },

@@ -105,6 +105,10 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
     this.fail(classifyConnectError(error), errorText(error));
   }
 
+  reconsider(): void {
+    if (this.#phase === "connecting" && this.#listener.mustLeaveQueue?.()) this.foundNoRoom();
+  }
+
   foundNoRoom(): void {
     this.fail("pool-full", explainPoolFull(this.#pool, this.#limits));
   }

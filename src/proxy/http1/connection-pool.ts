@@ -157,6 +157,7 @@ export class Http1Pool
   }
 
   sweep(): void {
+    if (this.#isRetired) this.#waiting.reconsiderAll();
     if (this.#distrustSweeps > 0) this.#distrustSweeps--;
     // Requests of another process may be waiting for the permits that long-lived streams hold.
     if (this.#permits.mustYield(false)) this.#exemptStreams();

@@ -91,6 +91,7 @@ export class Http2Pool
   }
 
   sweep(): void {
+    if (this.#isRetired) this.#waiting.reconsiderAll();
     const wasLimited = this.#limit.isActive;
     this.#limit.secondPassed();
     for (const connection of this.#open.values()) {

@@ -154,6 +154,10 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     return true;
   }
 
+  reconsider(): void {
+    if (this.#phase === "connecting" && this.#listener.mustLeaveQueue?.()) this.foundNoRoom();
+  }
+
   foundNoRoom(): void {
     this.#end("pool-full", 0, explainPoolFull(this.#pool, this.#limits));
   }

@@ -52,7 +52,12 @@ import {
 } from "./failures.ts";
 import { recordSentRequest, type SentRequestContext } from "./record-sent.ts";
 import type { RequestRouting } from "./request-routing.ts";
-import { type RetrySituation, staysInQueue, tryAcquireRetry } from "./retry-decision.ts";
+import {
+  escapesForeignDrain,
+  type RetrySituation,
+  staysInQueue,
+  tryAcquireRetry,
+} from "./retry-decision.ts";
 import type { SessionAffinity } from "./sessions.ts";
 
 /** The dependencies that all requests of an agent share. */
@@ -213,6 +218,13 @@ export class ProxiedRequest implements AttemptListener {
   keepsWaiting(): boolean {
     if (this.#service === undefined || this.#load === undefined) return false;
     return staysInQueue(this.#situationAt(this.#service), this.#load);
+  }
+
+  mustLeaveQueue(): boolean {
+    return (
+      this.#service !== undefined &&
+      escapesForeignDrain(this.#situationAt(this.#service), this.#load)
+    );
   }
 
   refusedBy(cause: string): void {

@@ -47,24 +47,23 @@ export function tryAcquireRetry(
 /** Whether a request keeps waiting for a connection, rather than moving to an untried endpoint that is no backup. */
 export function staysInQueue(situation: RetrySituation, load: EndpointLoad): boolean {
   const { exchange, service, routing, attempts, tried, isPinned } = situation;
-  if (service.settings.limitsPoolWait) return false;
+  if (service.settings.limitsPoolWait || escapesForeignDrain(situation, load)) return false;
   const mayLeave = exchange.canReplay && retryAttemptsOf(situation) > 0;
-  if (mayLeave && isQueueFutile(situation, load)) return false;
+  if (mayLeave && situation.failover !== undefined && load.isUnreachable) return false;
   if (!exchange.canReplay || attempts > retryAttemptsOf(situation) || isPinned) return true;
   const { candidates } = service.choiceOf(routing?.decision.backend.subset);
   return candidates.every((other) => other === load || tried.includes(other));
 }
 
 /**
- * Whether a request that spans regions should leave an endpoint's queue regardless of its remaining attempts. A drain in
+ * Whether an unsent request should leave the queue of a draining foreign instance, even without retries. A drain in
  * another region does not wait for queued requests, and a large request cannot be repeated after its rejection.
  */
-function isQueueFutile(
+export function escapesForeignDrain(
   { exchange, service, failover, isPinned }: RetrySituation,
   load: EndpointLoad | undefined,
 ): boolean {
-  if (failover === undefined || load === undefined) return false;
-  if (load.isUnreachable) return true;
+  if (failover === undefined || load === undefined || !exchange.canReplay) return false;
   const isForeign = failover.origin !== undefined || service.imported !== undefined;
   if (!isForeign || isPinned || load.endpoint.state !== "draining") return false;
   return service.usable.length > 0 || service.failover?.firstUsable(exchange.traffic) !== undefined;
@@ -84,10 +83,12 @@ function hasAttempts(situation: RetrySituation, end: AttemptEndReason, nowMs: nu
   const { service, routing, failover, attempts, tried, isPinned } = situation;
   const retryAttempts = retryAttemptsOf(situation);
   if (attempts <= retryAttempts) return true;
+  if (end === "pool-full" && escapesForeignDrain(situation, tried.at(-1)))
+    return attempts < MAX_CONNECT_ATTEMPTS;
   const isUnreached =
     end === "connect-failed" ||
-    (failover !== undefined && end === "refused") ||
-    (end === "pool-full" && isQueueFutile(situation, tried.at(-1)));
+    (failover !== undefined &&
+      (end === "refused" || (end === "pool-full" && tried.at(-1)?.isUnreachable)));
   if (!isUnreached || retryAttempts === 0) return false;
   if (isPinned || attempts >= MAX_CONNECT_ATTEMPTS) return false;
   if (failover?.canRetry(service, routing?.decision, nowMs)) return true;

@@ -54,6 +54,10 @@ export class StreamRequestPool implements Http1ConnectionSource, StreamWaiter {
     if (carrier !== undefined) waiter.connected(carrier);
   }
 
+  reconsider(): void {
+    this.#waiting?.waiter.reconsider?.();
+  }
+
   connectFailed(error: Error): void {
     this.#waiting?.waiter.connectFailed(error);
   }

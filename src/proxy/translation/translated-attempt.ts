@@ -86,6 +86,7 @@ export class TranslatedAttempt implements StreamAttempt, Http1ExchangeClient {
       headReceived: () => listener.headReceived?.(),
       refusedBy: (cause) => listener.refusedBy?.(cause),
       dropsResponse: (status) => listener.dropsResponse?.(status) === true,
+      mustLeaveQueue: () => listener.mustLeaveQueue?.() === true,
       keepsWaiting: () => listener.keepsWaiting?.() !== false,
       attemptEnded: (end, status, detail) => {
         // A running timer would keep the request in memory.

@@ -1,4 +1,5 @@
-import { expect, onTestFinished, test } from "vitest";
+import { ProxiedRequest } from "../../../src/proxy/request/proxied-request.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { ServiceSettings } from "../../../src/proxy/upstream/upstream-service.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
@@ -119,4 +120,15 @@ test("TCP connections that wait for an instance are reset when the instance is e
   proxy.pools.cut((load && proxy.service.targetOf(load.endpoint, "tcp")?.key) ?? "", "evicted", 0);
   expect(await rejected).toContain("ECONNRESET");
   expect(services[0]?.acceptedCount).toBe(1);
+});
+
+test("a request can leave the queue of a draining endpoint before any of its timeouts", async () => {
+  const mustLeave = vi.spyOn(ProxiedRequest.prototype, "mustLeaveQueue").mockReturnValue(true);
+  onTestFinished(() => mustLeave.mockRestore());
+  const { proxy, finish } = await aFullPool({ connectTimeoutMs: 1e6, requestTimeoutMs: 1e6 });
+  const waiting = sendRequestTo(proxy);
+  await waitUntil(() => expect(proxy.path.inFlight).toBe(2));
+  proxy.retire("a");
+  expect((await waiting).headers["x-weir-reason"]).toBe("UO");
+  await finish();
 });
