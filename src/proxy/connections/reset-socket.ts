@@ -22,13 +22,3 @@ function carrierOf(socket: Socket): Socket | undefined {
   hasWarned = true;
   return undefined;
 }
-
-/**
- * Whether the kernel has ended a connection, after a reset or a failed keep-alive probe. Node reports neither after the
- * peer has half-closed, and its public `remoteAddress` is cached.
- */
-export function isDisconnected(
-  socket: Socket & { readonly _handle?: { getpeername?(address: object): number } | null },
-): boolean {
-  return (socket._handle?.getpeername?.({}) ?? 0) !== 0;
-}

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
-import { isDisconnected } from "./reset-socket.ts";
+import { isDisconnected } from "../../shared/listener/lost-connection.ts";
 import { readBorrowedBytes } from "./socket-reader.ts";
 import { writeBorrowedBytes, writeReusableBytes } from "./socket-writer.ts";
 

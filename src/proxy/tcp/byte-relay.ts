@@ -1,8 +1,9 @@
 import type { Socket } from "node:net";
+import { isDisconnected } from "../../shared/listener/lost-connection.ts";
 import { errorText } from "../../shared/network/error-text.ts";
 import type { ConnectionUser, EndpointConnection } from "../connections/endpoint-connection.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
-import { isDisconnected, resetSocket } from "../connections/reset-socket.ts";
+import { resetSocket } from "../connections/reset-socket.ts";
 import { readTunnelBytes } from "../connections/socket-reader.ts";
 import { mustAwaitDrain, writeBorrowedBytes } from "../connections/socket-writer.ts";
 import type { AttemptEndReason } from "../core/outcome.ts";

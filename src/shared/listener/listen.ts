@@ -11,6 +11,7 @@ import type { ServerCertificates } from "../tls/certificates.ts";
 import { type AdmissionQueues, admitConnection, waitForEmptyAcceptQueue } from "./admission.ts";
 import { acquirePort, type SocketOptions } from "./bound-port.ts";
 import { keepClientChains } from "./client-chain.ts";
+import { failWritesAfterReset } from "./lost-connection.ts";
 import { handshakeOptions, serverTlsOptions } from "./tls-options.ts";
 import { detectTls, type TlsDetectionOptions } from "./tls-or-plaintext.ts";
 
@@ -89,6 +90,7 @@ export async function listen(
     socket.allowHalfOpen = true;
     // The `close` event is enough, but an unhandled `error` event would end the process.
     socket.on("error", ignore);
+    if ("encrypted" in socket) failWritesAfterReset(socket);
     const isFull = servedCount >= maxConnections;
     if (isFull) setTimeout(() => socket.destroy(), SPARE_MS).unref();
     else if (maxConnections !== Number.POSITIVE_INFINITY) {
