@@ -28,8 +28,11 @@ export const CLIENT_IDLE_TIMEOUT_MS = (KEEP_ALIVE_SECONDS + 10) * 1_000;
  * A rejected client that is still sending would lose its response if the connection closed. So its input is discarded
  * until it is silent for this long, up to MAX_LINGER_MS. Source: nginx's lingering close.
  */
-const LINGER_SILENCE_MS = 5_000;
+export const LINGER_SILENCE_MS = 5_000;
 const MAX_LINGER_MS = 30_000;
+
+/** A larger response may still be in the kernel's send buffer at the close. A late byte from the client would discard it. */
+const SENT_AT_ONCE_BYTES = 8 * 1024;
 
 const KEEP_LINES = `connection: keep-alive\r\nkeep-alive: timeout=${KEEP_ALIVE_SECONDS}\r\n\r\n`;
 const CLOSE_LINES = "connection: close\r\n\r\n";
@@ -146,11 +149,12 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientConnect
 
   /** Called after a complete response. Reads the next request, or closes the connection after the last response. */
   answered(): void {
+    const isLarge = this.#isLast && (this.#exchange?.bytesRelayed ?? 0) > SENT_AT_ONCE_BYTES;
     this.#exchange = undefined;
     this.#answeredCount += 1;
     const isEnd = this.#hasEnded && this.#unread === undefined && !this.#isReading;
     if (this.#isLast || isEnd) {
-      this.close(this.#unread !== undefined);
+      this.close(this.#unread !== undefined || isLarge);
       return;
     }
     this.#enter("idle");

@@ -145,3 +145,21 @@ test("a client that cancels thousands of calls at once keeps its other streams",
   while (connection.admission.streams.stats.waiting > 0) await turn();
   expect(exchanges).toHaveLength(3_001);
 });
+
+test("a drained connection stays open until the client has been silent for five seconds", async () => {
+  const { client, connection } = connect();
+  Object.assign(client, {
+    _write: (_bytes: Buffer, _encoding: string, done: () => void) => done(),
+    _final: (done: () => void) => done(),
+  });
+  const acknowledgement = { type: PING, flags: 1, id: 0, payload: Buffer.alloc(8) };
+  connection.drain();
+  for (let i = 0; i < 2; i++) {
+    client.say([acknowledgement]);
+    await turn();
+    connection.waited(4_000);
+  }
+  expect([client.writableFinished, client.destroyed]).toEqual([true, false]);
+  connection.waited(1_000);
+  expect(client.destroyed).toBe(true);
+});

@@ -4,6 +4,7 @@ import type { AdmissionQueues } from "../../shared/listener/admission.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
 import { readBorrowedBytes } from "../connections/socket-reader.ts";
 import { admitRequestHead, badRequestResponse } from "../http1/admission.ts";
+import { LINGER_SILENCE_MS } from "../http1/client-connection.ts";
 import { addDateIfPublic } from "../http1-parser/refusal.ts";
 import type { ClientConnectionRelay, RelayContext } from "../relay/relay-context.ts";
 import { isShedOnArrival, shedStream, startRequest } from "../relay/start-request.ts";
@@ -88,6 +89,8 @@ export class Http2ClientConnection
   #openedId = 0;
   #resetId = 0;
   #idleMs = 0;
+  /** How long a closing connection has had nothing to send, and has received nothing. */
+  #silentMs = 0;
   /** The shutdown state: `pinging` after the first GOAWAY, which still allows new streams; `told` after the final one. */
   #leaving: "" | "pinging" | "told" = "";
   /** Whether the connection is closing: written bytes are still sent, but nothing more is read. */
@@ -130,7 +133,9 @@ export class Http2ClientConnection
     this.keepalive.waited(elapsedMs);
     if (this.streams.size > 0) return;
     this.#idleMs += elapsedMs;
-    if (this.#isOver && this.#idleMs > MAX_FAREWELL_MS) this.#socket.destroy();
+    if (this.#isOver && this.#socket.writableLength === 0) this.#silentMs += elapsedMs;
+    if (this.#isOver && (this.#idleMs > MAX_FAREWELL_MS || this.#silentMs >= LINGER_SILENCE_MS))
+      this.#socket.destroy();
     const { isStopping, maxIdleMs, trusts } = this.#context;
     if (this.#idleMs > (isStopping || trusts !== undefined ? maxIdleMs : MAX_IDLE_MS))
       this.#leave();
@@ -258,7 +263,7 @@ export class Http2ClientConnection
     super.forget(stream);
     if (stream.isAnswered) this.#guard.earn();
     this.#idleMs = 0;
-    if (this.#leaving === "told" && this.streams.size === 0) this.#close();
+    if (this.#leaving === "told" && this.streams.size === 0) this.#close(true);
   }
 
   override carried(): void {
@@ -281,7 +286,7 @@ export class Http2ClientConnection
 
   protected override pinged(isAnswer: boolean): void {
     if (!isAnswer) this.keepalive.pinged(this.sentBytes);
-    else if (this.#leaving === "pinging") this.#leave();
+    else if (this.#leaving === "pinging") this.#leave("", true);
   }
 
   protected settled(settingCount: number): void {
@@ -297,15 +302,16 @@ export class Http2ClientConnection
   }
 
   /** Stops accepting streams, and closes the connection after the last open stream. */
-  #leave(reason = ""): void {
+  #leave(reason = "", lingers = false): void {
     if (this.#leaving === "told") return;
     this.#leaving = "told";
     // Send NO_ERROR, because any other code makes Node's clients drop their running calls.
     this.goAway(this.#lastId, NO_ERROR, reason);
-    if (this.streams.size === 0) this.#close();
+    if (this.streams.size === 0) this.#close(lingers);
   }
 
   #received(bytes: Buffer): void {
+    this.#silentMs = 0;
     if (this.#isOver) return;
     if (this.#prefaceLeft === 0) {
       this.read(bytes);
@@ -327,11 +333,13 @@ export class Http2ClientConnection
     this.#close();
   }
 
-  #close(): void {
+  /** @param lingers waits for the client's close, because a late window update would cause a reset and cut off a response */
+  #close(lingers = false): void {
     this.#isOver = true;
     this.#idleMs = 0;
     this.output.flush();
-    this.#socket.destroySoon();
+    if (lingers) this.#socket.end();
+    else this.#socket.destroySoon();
   }
 
   #lost(detail: string): void {
