@@ -79,3 +79,8 @@ test.each([
     expect(outcomeOfGrpcCode(grpcCodeOfNonGrpcReply(status))).toBe(outcome);
   },
 );
+
+test("a client that leaves at its deadline counts as a failure, and earlier as a cancellation", () => {
+  expect(outcomeOfAttempt("client-gone", 0, 2_000, 1_990)).toBe("failure");
+  expect(outcomeOfAttempt("client-gone", 0, 2_000, 1_900)).toBe("cancelled");
+});
