@@ -41,7 +41,7 @@ function delay(from: Socket, to: Socket): void {
 }
 
 export function distantRound(proxy: Pick<RunningProxy, "address" | "pid">): Promise<Round> {
-  return h2loadRound(proxy, ["/"], ONE_STREAM);
+  return h2loadRound(proxy, ONE_STREAM);
 }
 
 /** The same load without a proxy: what relay, client and server allow at best, and the share of a core that the relay uses then. */

@@ -1,6 +1,6 @@
 /** One round of h2load on one proxy. */
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -13,24 +13,21 @@ export const STREAMS = 8;
 
 export const ROUND_SECONDS = 2;
 
-/** @param paths that each connection requests in turn. @throws Error after a failed request or without h2load. */
+/** @throws Error after a failed request or without h2load. */
 export async function h2loadRound(
   proxy: Pick<RunningProxy, "address" | "pid" | "secondPid">,
-  paths: readonly string[],
-  { connections, streams } = { connections: CONNECTIONS, streams: STREAMS },
+  { connections, streams }: { readonly connections: number; readonly streams: number },
 ): Promise<Round> {
   const folder = mkdtempSync(join(tmpdir(), "weir-bench-h2load-"));
   try {
-    const list = join(folder, "paths");
     const log = join(folder, "log");
-    writeFileSync(list, paths.map((path) => `http://${proxy.address}${path}\n`).join(""));
     const before = proxyCpuMs(proxy);
     const shape = [`-c${connections}`, `-m${streams}`];
     const output = await h2load([
       `-D${ROUND_SECONDS}`,
       ...shape,
-      `--input-file=${list}`,
       `--log-file=${log}`,
+      `http://${proxy.address}/`,
     ]);
     const spent = proxyCpuMs(proxy) - before;
     const answers = readFileSync(log, "utf8").trimEnd().split("\n");
