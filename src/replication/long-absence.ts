@@ -1,4 +1,5 @@
 import type { Registry, RegistryTime } from "../registry/core/registry.ts";
+import type { OriginPosition } from "../shared/core/version-vector.ts";
 import type { StateEntry } from "./core/messages.ts";
 
 /** The time within which a heartbeat arrives from every running replica. */
@@ -11,7 +12,10 @@ const HEARD_WITHIN_MS = 3_000;
 export class LongAbsenceRecovery {
   readonly #registry: Registry;
   #sinceMs: number | undefined;
-  readonly #answered = new Set<string>();
+  /** The log position of each replica's first full list. */
+  readonly #answered = new Map<string, OriginPosition>();
+  /** The latest change that each replica has sent for an instance during the recovery. */
+  readonly #changed = new Map<string, Map<string, OriginPosition>>();
   readonly #listed = new Set<string>();
 
   constructor(registry: Registry) {
@@ -26,14 +30,27 @@ export class LongAbsenceRecovery {
   begin(nowMs: number): void {
     this.#sinceMs = nowMs;
     this.#answered.clear();
+    this.#changed.clear();
     this.#listed.clear();
   }
 
   /** Records a replica's full list of instances. */
-  answered(replicaId: string, entries: readonly StateEntry[]): void {
+  answered(position: OriginPosition, entries: readonly StateEntry[]): void {
     if (!this.isOpen) return;
-    this.#answered.add(replicaId);
+    if (!this.#answered.has(position.replicaId)) this.#answered.set(position.replicaId, position);
     for (const { service, id } of entries) this.#listed.add(`${service}/${id}`);
+  }
+
+  /** Records changes, because an instance that registers after its replica has sent its list is in no list. */
+  changed(position: OriginPosition, entries: readonly StateEntry[]): void {
+    if (!this.isOpen) return;
+    for (const { service, id } of entries) {
+      const key = `${service}/${id}`;
+      this.#changed.set(
+        key,
+        (this.#changed.get(key) ?? new Map()).set(position.replicaId, position),
+      );
+    }
   }
 
   /** Ends the recovery once all reachable replicas have sent their lists. @param heard the reachable replicas' ids */
@@ -44,9 +61,18 @@ export class LongAbsenceRecovery {
     this.#sinceMs = undefined;
     for (const group of this.#registry.foreign.values()) {
       for (const record of group.members()) {
-        const isListed = this.#listed.has(`${record.service.key}/${record.id}`);
-        if (!isListed) this.#registry.drop(record, time);
+        if (!this.#isCurrent(`${record.service.key}/${record.id}`))
+          this.#registry.drop(record, time);
       }
     }
+  }
+
+  /** A change from before its replica's list proves nothing, because it may have been delayed for the whole absence. */
+  #isCurrent(key: string): boolean {
+    if (this.#listed.has(key)) return true;
+    return [...(this.#changed.get(key)?.values() ?? [])].some(({ replicaId, epoch, sequence }) => {
+      const list = this.#answered.get(replicaId);
+      return list !== undefined && (epoch - list.epoch || sequence - list.sequence) > 0;
+    });
   }
 }

@@ -75,22 +75,34 @@ export class PeerPulls {
   }
 
   #answered(peer: PeerSyncState, chunk: PullChunk): void {
-    const { clock, publish } = this.#options;
+    const { clock, absence, publish } = this.#options;
     const session = peer.catchUp.accept(chunk, clock.nowMs());
     if (session !== undefined) {
       if (session.request.want.kind === "differences") this.#compared(peer, session);
       else this.#merge(session, peer);
+      if (absence.isOpen) this.#recover(peer, session);
       publish();
     }
     this.send(peer);
   }
 
+  /** Reports a pull to the recovery from a long absence. A comparison that began before it contains no full list. */
+  #recover(peer: PeerSyncState, session: PullSession): void {
+    const { absence, clock } = this.#options;
+    const { want } = session.request;
+    const position =
+      session.known.find(({ replicaId }) => replicaId === peer.received.replicaId) ??
+      peer.received.position;
+    if (want.kind === "changes") absence.changed(position, session.entries());
+    else if (want.sums.every((sum) => sum === 0)) absence.answered(position, session.entries());
+    else peer.want("differences", clock.nowMs());
+  }
+
   /** Applies the result of a full comparison with a peer. The result includes changes that came from third replicas. */
   #compared(peer: PeerSyncState, session: PullSession): void {
-    const { clock, absence, heardPeers } = this.#options;
-    const { replicaId, isLoaded } = peer.received;
+    const { clock, heardPeers } = this.#options;
+    const { isLoaded } = peer.received;
     const isSpreading = this.#merge(session, peer);
-    absence.answered(replicaId, session.entries());
     for (const position of session.known) this.#cover(position);
     peer.compared(clock.nowMs());
     if (!isLoaded) peer.loadCount++;

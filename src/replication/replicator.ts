@@ -246,7 +246,8 @@ export class Replicator {
   /** Merges another replica's changes. If an entry is outdated, the newer state is sent to all replicas. */
   #apply(batches: readonly ChangeBatch[]): void {
     if (batches.length === 0) return;
-    for (const { entries, origin } of batches) {
+    for (const { entries, origin, seq } of batches) {
+      if (this.#absence.isOpen) this.#absence.changed({ ...origin, sequence: seq }, entries);
       for (const entry of entries) {
         const { isOutdated } = this.incoming.merge(entry, origin.replicaId);
         if (isOutdated && !this.#absence.isOpen) this.own.written(entry.service, entry.id);
