@@ -9,6 +9,9 @@ import { addCaOptions, type CaOptions, readCaSettings } from "./ca-options.ts";
 
 const STEPS = ["issuers", "finish", "compromised"] as const;
 
+/** The replica may first have to start its signing thread, and a call that times out still takes effect. */
+const ROTATE_TIMEOUT_MS = 30_000;
+
 type RotateOptions = ConnectionOptions &
   CaOptions & { readonly [Step in (typeof STEPS)[number]]?: boolean } & {
     readonly stateDir?: string;
@@ -75,7 +78,9 @@ async function rotate(context: CliContext, options: RotateOptions): Promise<void
   if (options.stateDir === undefined) {
     const certificateTtlSeconds = (leafLifeMs ?? 0) / 1_000;
     const request = { step, caCert: own?.cert ?? "", caKey: own?.key ?? "", certificateTtlSeconds };
-    ({ notes } = await withApi(context, options, (api) => api.identity.rotate(request)));
+    ({ notes } = await withApi(context, options, (api) =>
+      api.identity.rotate(request, ROTATE_TIMEOUT_MS),
+    ));
   } else {
     const local = await context.localIdentity();
     notes = await local.rotate(options.stateDir, { step, own, leafLifeMs });
