@@ -1,5 +1,5 @@
-import { ProxiedRequest } from "../../../src/proxy/request/proxied-request.ts";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { ProxiedRequest } from "../../../src/proxy/request/proxied-request.ts";
 import type { ServiceSettings } from "../../../src/proxy/upstream/upstream-service.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
