@@ -5,7 +5,7 @@ import { startBackends } from "./backends.ts";
 import { envoy } from "./envoy.ts";
 import { haproxy } from "./haproxy.ts";
 import { loadRound, ROUND_SECONDS } from "./load.ts";
-import { LOADS, type Load, openIdle } from "./loads.ts";
+import { LOADS, type Load, MAIN, openIdle } from "./loads.ts";
 import { nginx } from "./nginx.ts";
 import { fastifyHttpProxy, floorRelay, httpProxy3 } from "./node.ts";
 import {
@@ -32,7 +32,7 @@ const PEERS: readonly ProxySubject[] = [
 export interface ProxyOptions {
   /** Alternating rounds of all proxies. */
   readonly rounds: number;
-  /** Only the peers whose name contains this. */
+  /** Runs only the main load, and only the peers whose name contains one of these comma-separated texts. */
   readonly only: string;
   /** Rounds of two seconds instead of one. */
   readonly long: boolean;
@@ -44,14 +44,15 @@ export async function proxy(options: ProxyOptions): Promise<BenchResult> {
   const backends = await startBackends();
   const figures: Figures = {};
   const peers: Figures = {};
-  const wanted = PEERS.filter(({ name }) => name.includes(options.only));
+  const wanted = PEERS.filter(({ name }) =>
+    options.only.split(",").some((part) => name.includes(part)),
+  );
   try {
     await withProxies([weirSidecar, ...wanted], backends.addresses, async (contestants) => {
-      for (const load of LOADS) {
+      for (const load of options.only === "" ? LOADS : [MAIN]) {
         // The main load runs on all proxies, the others only on Weir and Envoy.
         const those =
           load.name === "" ? contestants : contestants.filter((one) => isCompared(one, load));
-        if (load.name !== "" && those.length === 1) continue;
         const rounds = await measure(those, load, options);
         addFigures(figures, peers, load, rounds);
       }
