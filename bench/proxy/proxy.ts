@@ -29,6 +29,9 @@ const PEERS: readonly ProxySubject[] = [
   weirInbound,
 ];
 
+/** On two saturated cores, V8 is still optimising the request path after six rounds. */
+const WARM_UPS = 9;
+
 export interface ProxyOptions {
   /** Alternating rounds of all proxies. */
   readonly rounds: number;
@@ -77,7 +80,7 @@ async function measure(
   const closers = await Promise.all(
     contestants.map(({ proxy }) => openIdle(proxy.address, load.idleConnections)),
   );
-  const about = { name: load.name, rounds, say, ...(load.name !== "" && { warmUps: 1 }) };
+  const about = { name: load.name, rounds, say, warmUps: load.name === "" ? WARM_UPS : 1 };
   const seconds = long ? ROUND_SECONDS : 1;
   const medians = await inTurn(contestants, (proxy) => loadRound(proxy, load, seconds), about);
   for (const close of closers) close();
