@@ -98,11 +98,13 @@ export async function startProgram(
   child.stderr.on("data", keep);
   child.once("error", (error) => keep(Buffer.from(error.message)));
   child.once("exit", () => running.delete(child));
-  await waitUntil(`${name} is up`, isUp, { timeoutMs: START_TIMEOUT_MS }).catch(
-    (cause: unknown) => {
-      throw new Error(`${name} did not start:\n${output}`, { cause });
-    },
-  );
+  const hasFailed = (): boolean => Boolean(child.exitCode ?? child.signalCode);
+  try {
+    await waitUntil(`${name} is up`, () => hasFailed() || isUp(), { timeoutMs: START_TIMEOUT_MS });
+    if (hasFailed()) throw new Error(`It exited with ${child.exitCode ?? child.signalCode}.`);
+  } catch (cause) {
+    throw new Error(`${name} did not start:\n${output}`, { cause });
+  }
   return { address, pid: child.pid ?? 0, output: () => output, stop: () => end(child) };
 }
 
