@@ -10,6 +10,7 @@ import { errorMessage, MeshError } from "../../shared/core/mesh-error.ts";
 import { STOP_SIGNALS } from "../../shared/core/signals.ts";
 import { NO_IDENTITY } from "../../shared/core/trust.ts";
 import { keepNextTickFast } from "../../shared/process/fast-next-tick.ts";
+import { stabiliseTypedArrays } from "../../shared/process/stable-typed-arrays.ts";
 import { makePerformanceGlobalFast } from "../../shared/process/fast-performance-global.ts";
 import { waitForStopSignal } from "../../shared/process/stop-signals.ts";
 import { logsToJournal, withJournalPriority } from "../../shared/process/systemd-journal.ts";
@@ -234,6 +235,7 @@ process.on("uncaughtException", (error) => {
 });
 
 keepNextTickFast();
+stabiliseTypedArrays();
 makePerformanceGlobalFast();
 if (process.argv[2] === "kubernetes")
   (await import("../../shared/process/release-memory.ts")).keepHeapSmall();

@@ -15,6 +15,7 @@ import type { Log } from "../../../shared/log/log.ts";
 import { createProgramLog } from "../../../shared/log/program-log.ts";
 import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { keepNextTickFast } from "../../../shared/process/fast-next-tick.ts";
+import { stabiliseTypedArrays } from "../../../shared/process/stable-typed-arrays.ts";
 import { makePerformanceGlobalFast } from "../../../shared/process/fast-performance-global.ts";
 import { limitStartMemory } from "../../../shared/process/release-memory.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
@@ -199,6 +200,7 @@ async function start({
 }
 
 keepNextTickFast();
+stabiliseTypedArrays();
 makePerformanceGlobalFast();
 limitStartMemory();
 // A supervisor may signal all processes; the primary drains before it stops its workers.
