@@ -8,6 +8,8 @@ interface HeapLimits {
   readonly youngBytes: number;
   /** How far the old generation grows between two full collections. */
   readonly growthPercent: number;
+  /** Whether V8 only collects garbage when traffic pauses, instead of also shrinking the heap. */
+  readonly keepsIdleHeap?: boolean;
 }
 
 /** The limits under light traffic. The young generation keeps its size, because its collections are rare anyway. */
@@ -27,6 +29,15 @@ const USUAL: HeapLimits = { youngBytes: 8 * 2 ** 20, growthPercent: 30 };
  * time. Other queues keep the usual limits, because a larger heap would cost much memory for little throughput.
  */
 const WITH_BACKLOG: HeapLimits = { youngBytes: 32 * 2 ** 20, growthPercent: 100 };
+
+/**
+ * A proxy's idle heap shrinks only after the process has grown by this much since startup. Shrinking drops the shapes of
+ * all per-request objects, so V8 has to optimise the whole request path again.
+ */
+const WORTH_SHRINKING_BYTES = 20 * 2 ** 20;
+
+/** Node 22 and 26 lack the flag. `--memory-reducer-gc-count` is no substitute, because it must not fall at run time. */
+const CAN_KEEP_IDLE_HEAP = process.versions.v8.startsWith("13.6.");
 
 const V8_DEFAULTS: HeapLimits = { youngBytes: Number.POSITIVE_INFINITY, growthPercent: 0 };
 
@@ -68,6 +79,7 @@ export function keepHeapSmall(): void {
  */
 export function limitHeapGrowth(admission: AdmissionQueues): void {
   let [second, allocatedBytes, busyUntilMs] = [0, 0, 0];
+  const startBytes = residentBytes();
   followLimits((youngBytes, oldBytes, collections) => {
     const nowMs = performance.now();
     if (Math.floor(nowMs / 1_000) !== second)
@@ -75,9 +87,19 @@ export function limitHeapGrowth(admission: AdmissionQueues): void {
     allocatedBytes += (collections * youngBytes) / 2;
     if (allocatedBytes >= BUSY.bytes || admission.isOverloaded) busyUntilMs = nowMs + BUSY.forMs;
     if (admission.hadStreamBacklog) return WITH_BACKLOG;
-    if (nowMs >= busyUntilMs) return QUIET;
+    if (nowMs >= busyUntilMs)
+      return { ...QUIET, keepsIdleHeap: residentBytes() - startBytes < WORTH_SHRINKING_BYTES };
     return oldBytes < SMALL_HEAP_BYTES ? { ...USUAL, growthPercent: 100 } : USUAL;
   });
+}
+
+/** @returns `NaN` if the size is unknown, as on Linux when the process has run out of file descriptors */
+function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return Number.NaN;
+  }
 }
 
 /**
@@ -115,5 +137,7 @@ function followLimits(
 
 function growthFlags(limits: HeapLimits, youngBytes: number): string {
   const factor = youngBytes >= limits.youngBytes ? 1 : 2;
-  return `--semi-space-growth-factor=${factor} --heap-growing-percent=${limits.growthPercent}`;
+  const growth = `--semi-space-growth-factor=${factor} --heap-growing-percent=${limits.growthPercent}`;
+  if (!CAN_KEEP_IDLE_HEAP) return growth;
+  return `${growth} --${limits.keepsIdleHeap ? "no-" : ""}memory-reducer-favors-memory`;
 }
