@@ -9,12 +9,10 @@ import type { ControlPlaneAccessSettings } from "../../client/control-plane-acce
 import { errorMessage, MeshError } from "../../shared/core/mesh-error.ts";
 import { STOP_SIGNALS } from "../../shared/core/signals.ts";
 import { NO_IDENTITY } from "../../shared/core/trust.ts";
-import { keepNextTickFast } from "../../shared/process/fast-next-tick.ts";
-import { makePerformanceGlobalFast } from "../../shared/process/fast-performance-global.ts";
-import { stabiliseTypedArrays } from "../../shared/process/stable-typed-arrays.ts";
 import { waitForStopSignal } from "../../shared/process/stop-signals.ts";
 import { logsToJournal, withJournalPriority } from "../../shared/process/systemd-journal.ts";
 import { hasTerminal, isInForeground, isTerminalGone } from "../../shared/process/terminal.ts";
+import { preserveV8FastPaths } from "../../shared/process/v8-fast-paths.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import type { MethodCaller } from "./call/method-caller.ts";
 import type { CliContext } from "./context.ts";
@@ -234,9 +232,7 @@ process.on("uncaughtException", (error) => {
   process.exit(70);
 });
 
-keepNextTickFast();
-stabiliseTypedArrays();
-makePerformanceGlobalFast();
+preserveV8FastPaths();
 if (process.argv[2] === "kubernetes")
   (await import("../../shared/process/release-memory.ts")).keepHeapSmall();
 if (process.argv[2] === "agent" || process.argv[2] === "gateway")

@@ -14,10 +14,8 @@ import { openListenerSecurity } from "../../../shared/listener/open-listener-sec
 import type { Log } from "../../../shared/log/log.ts";
 import { createProgramLog } from "../../../shared/log/program-log.ts";
 import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
-import { keepNextTickFast } from "../../../shared/process/fast-next-tick.ts";
-import { makePerformanceGlobalFast } from "../../../shared/process/fast-performance-global.ts";
 import { limitStartMemory } from "../../../shared/process/release-memory.ts";
-import { stabiliseTypedArrays } from "../../../shared/process/stable-typed-arrays.ts";
+import { preserveV8FastPaths } from "../../../shared/process/v8-fast-paths.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 import { outboundListeners } from "../application/io/outbound-listeners.ts";
@@ -199,9 +197,7 @@ async function start({
   return (message) => void handlers[message.type]?.(message as never);
 }
 
-keepNextTickFast();
-stabiliseTypedArrays();
-makePerformanceGlobalFast();
+preserveV8FastPaths();
 limitStartMemory();
 // A supervisor may signal all processes; the primary drains before it stops its workers.
 for (const signal of [...STOP_SIGNALS, "SIGHUP", "SIGUSR2"]) process.on(signal, () => undefined);
