@@ -32,9 +32,10 @@ const WITH_BACKLOG: HeapLimits = { youngBytes: 32 * 2 ** 20, growthPercent: 100 
 
 /**
  * A proxy's idle heap shrinks only after the process has grown by this much since startup. Shrinking drops the shapes of
- * all per-request objects, so V8 has to optimise the whole request path again.
+ * all per-request objects, so V8 has to optimise the whole request path again. V8 treats a pause of a few seconds as
+ * idleness, so a busy proxy needs the rule too. Its threshold allows for its larger heap limits.
  */
-const WORTH_SHRINKING_BYTES = 20 * 2 ** 20;
+const WORTH_SHRINKING_BYTES = { quiet: 20 * 2 ** 20, busy: 36 * 2 ** 20 };
 
 /** Node 22 and 26 lack the flag. `--memory-reducer-gc-count` is no substitute, because it must not fall at run time. */
 const CAN_KEEP_IDLE_HEAP = process.versions.v8.startsWith("13.6.");
@@ -70,7 +71,7 @@ export function releaseStartMemory(): void {
  * after a burst, and lets the old generation grow to four times its live size. Call before loading the program's code.
  */
 export function keepHeapSmall(): void {
-  setFlagsFromString(growthFlags(USUAL, Number.POSITIVE_INFINITY));
+  setFlagsFromString(heapFlags(USUAL, Number.POSITIVE_INFINITY));
 }
 
 /**
@@ -80,6 +81,10 @@ export function keepHeapSmall(): void {
 export function limitHeapGrowth(admission: AdmissionQueues): void {
   let [second, allocatedBytes, busyUntilMs] = [0, 0, 0];
   const startBytes = residentBytes();
+  const withIdleRule = (limits: HeapLimits, maxGrowthBytes: number): HeapLimits => ({
+    ...limits,
+    keepsIdleHeap: CAN_KEEP_IDLE_HEAP && residentBytes() - startBytes < maxGrowthBytes,
+  });
   followLimits((youngBytes, oldBytes, collections) => {
     const nowMs = performance.now();
     if (Math.floor(nowMs / 1_000) !== second)
@@ -87,9 +92,9 @@ export function limitHeapGrowth(admission: AdmissionQueues): void {
     allocatedBytes += (collections * youngBytes) / 2;
     if (allocatedBytes >= BUSY.bytes || admission.isOverloaded) busyUntilMs = nowMs + BUSY.forMs;
     if (admission.hadStreamBacklog) return WITH_BACKLOG;
-    if (nowMs >= busyUntilMs)
-      return { ...QUIET, keepsIdleHeap: residentBytes() - startBytes < WORTH_SHRINKING_BYTES };
-    return oldBytes < SMALL_HEAP_BYTES ? { ...USUAL, growthPercent: 100 } : USUAL;
+    if (nowMs >= busyUntilMs) return withIdleRule(QUIET, WORTH_SHRINKING_BYTES.quiet);
+    const limits = oldBytes < SMALL_HEAP_BYTES ? { ...USUAL, growthPercent: 100 } : USUAL;
+    return withIdleRule(limits, WORTH_SHRINKING_BYTES.busy);
   });
 }
 
@@ -111,7 +116,7 @@ export function limitYoungGeneration(): () => void {
   const observer = followLimits(() => ({ ...V8_DEFAULTS, youngBytes: 32 * 2 ** 20 }));
   return () => {
     observer.disconnect();
-    setFlagsFromString(growthFlags(V8_DEFAULTS, 0));
+    setFlagsFromString(heapFlags(V8_DEFAULTS, 0));
   };
 }
 
@@ -125,7 +130,7 @@ function followLimits(
     const sizeOf = (name: string): number =>
       spaces.find(({ space_name }) => space_name === name)?.space_size ?? 0;
     const youngBytes = sizeOf("new_space");
-    const wanted = growthFlags(limits(youngBytes, sizeOf("old_space"), collections), youngBytes);
+    const wanted = heapFlags(limits(youngBytes, sizeOf("old_space"), collections), youngBytes);
     if (wanted !== flags) setFlagsFromString(wanted);
     flags = wanted;
   };
@@ -135,7 +140,7 @@ function followLimits(
   return observer;
 }
 
-function growthFlags(limits: HeapLimits, youngBytes: number): string {
+function heapFlags(limits: HeapLimits, youngBytes: number): string {
   const factor = youngBytes >= limits.youngBytes ? 1 : 2;
   const growth = `--semi-space-growth-factor=${factor} --heap-growing-percent=${limits.growthPercent}`;
   if (!CAN_KEEP_IDLE_HEAP) return growth;

@@ -7,13 +7,12 @@ const SOURCE = new URL("../../../src/shared/", import.meta.url);
 /** Grows by the given MiB, and idles until V8 has run a full collection of its own accord. */
 const PROGRAM = `
   import { constants, PerformanceObserver } from "node:perf_hooks";
-  import { AdmissionQueues } from "${SOURCE}listener/admission.ts";
   import { limitHeapGrowth } from "${SOURCE}process/release-memory.ts";
   let residentBytes = 100 * 2 ** 20;
   process.memoryUsage.rss = () => residentBytes;
   let nowMs = 0;
   performance.now = () => (nowMs += 1_000);
-  limitHeapGrowth(new AdmissionQueues());
+  limitHeapGrowth({ isOverloaded: process.argv[2] === "busy" });
   residentBytes += process.argv[1] * 2 ** 20;
   // V8 schedules an idle collection after the heap has grown by 10 MB.
   globalThis.kept = new Array(2 ** 21).fill(0);
@@ -24,15 +23,20 @@ const PROGRAM = `
   }).observe({ type: "gc" });
 `;
 
-async function shrinksWhenIdle(growthMib: number) {
+async function shrinksWhenIdle(growthMib: number, state: string) {
   // In the memory saver mode, V8 does not wait for a low allocation rate.
   const flags = ["--input-type=module", "--expose-gc", "--trace-gc", "--memory-saver-mode"];
-  const args = [...flags, "-e", PROGRAM, `${growthMib}`];
+  const args = [...flags, "-e", PROGRAM, `${growthMib}`, state];
   const { stdout } = await promisify(execFile)(process.execPath, args);
   const collections = stdout.match(/Mark-Compact .*/g) ?? [];
   return collections.at(-1)?.includes("(reduce)");
 }
 
 test("an idle proxy shrinks its heap, which discards optimised code, only if it has much memory to release", async () => {
-  expect(await Promise.all([10, 50].map(shrinksWhenIdle))).toEqual([false, true]);
+  const [quiet, busy] = await Promise.all(
+    ["quiet", "busy"].map((state) =>
+      Promise.all([10, 30, 50].map((mib) => shrinksWhenIdle(mib, state))),
+    ),
+  );
+  expect({ quiet, busy }).toEqual({ quiet: [false, true, true], busy: [false, false, true] });
 });
