@@ -5,6 +5,12 @@ import { LogTimeMean, MovingAverage } from "./mean.ts";
 /** Slower responses are not measured, because they are streams that waited for their first event. */
 export const MAX_MEASURED_MS = 60_000;
 
+/**
+ * Declares a field as floating-point to V8; the constructor sets its real value. Otherwise, the first fraction would change
+ * the object's shape, and discard the optimised request path just when an endpoint becomes slow or fails.
+ */
+const FLOAT = Number.NaN;
+
 /** An ejected endpoint receives requests only if no other endpoint can serve them. */
 export interface Ejection {
   readonly why: string;
@@ -46,24 +52,24 @@ export class EndpointLoad {
   /** The number of failures and refusals since the last success. */
   errorsInARow = 0;
   /** `speed` and `reliability` scale the weight. Both are 1 unless the endpoint differs significantly from others. */
-  speed = 1;
-  reliability = 1;
+  speed = FLOAT;
+  reliability = FLOAT;
   /** Like `speed`, but requires less statistical evidence. */
-  likelySpeed = 1;
+  likelySpeed = FLOAT;
   /** Whether the endpoint has more errors than its peers. Errors are fast, so its low load must not attract traffic. */
   isFailing = false;
   /** Recent picks that this endpoint lost to less loaded endpoints, minus the picks that it took from others. */
-  owedTurns = 0;
+  owedTurns = FLOAT;
   /** The endpoint that was picked before this one took over the pick. `owedTurns` changes when the request begins. */
   takenFrom: EndpointLoad | undefined;
   /** The share of recent responses that were not failures, 0 to 1. */
-  successRate = 1;
+  successRate = FLOAT;
   failuresInARow = 0;
   /** The endpoint's latest load report; `undefined` if it has never reported. */
   report: LoadReport | undefined;
-  reportedAtMs = 0;
+  reportedAtMs = FLOAT;
   /** The relative cost of one request according to the latest report; 1 is typical. */
-  reportedCost = 1;
+  reportedCost = FLOAT;
   /** Whether a pick has consumed the latest report. Each report is used for only one pick. */
   isReportUsed = false;
   /** Set while the endpoint is ejected because it is unreachable or its requests fail. */
@@ -90,6 +96,8 @@ export class EndpointLoad {
 
   constructor(endpoint: Endpoint) {
     this.endpoint = endpoint;
+    this.speed = this.reliability = this.likelySpeed = this.successRate = this.reportedCost = 1;
+    this.owedTurns = this.reportedAtMs = 0;
   }
 
   responded(nowMs: number): void {
