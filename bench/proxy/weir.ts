@@ -45,6 +45,7 @@ export const weirInbound: ProxySubject = {
     const own = await startAgent(server.address, [], "http1");
     return {
       ...own,
+      secondPid: beside.pid,
       async stop() {
         await own.stop();
         await beside.stop();
