@@ -23,6 +23,13 @@ message SimpleResponse {}
 service TestService { rpc UnaryCall(SimpleRequest) returns (SimpleResponse); }
 `;
 
+/** ghz replaces `.UUID` and `.TimestampUnixNano` in each call. */
+const VARIED_METADATA = {
+  traceparent: "00-{{printf `%032x-%016[1]x` .TimestampUnixNano}}-01",
+  "x-request-id": "{{.UUID}}",
+  authorization: `Bearer ${"{{.UUID}}".repeat(4)}`,
+};
+
 /** The used part of ghz's report. Durations are nanoseconds. */
 interface Report {
   readonly count: number;
@@ -60,7 +67,7 @@ async function ghz(address: string, seconds: number): Promise<Report> {
   const args = ["--insecure", "--authority", HOST, "--format", "json", "--proto", proto];
   args.push("--call", "grpc.testing.TestService/UnaryCall");
   args.push("--data", JSON.stringify({ response_size: BODY_BYTES }));
-  args.push("--disable-template-functions", "--disable-template-data");
+  args.push("--disable-template-functions", "--metadata", JSON.stringify(VARIED_METADATA));
   args.push("--connections", String(CONNECTIONS), "--concurrency", String(CONNECTIONS * STREAMS));
   // `wait` lets open calls finish at the end.
   args.push("--duration", `${seconds}s`, "--duration-stop", "wait", address);
