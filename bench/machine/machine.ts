@@ -12,7 +12,7 @@ const PER_SECOND = 1_000;
 const ROUND_SECONDS = 4;
 
 /** The agent compiles its hot paths in them. */
-const WARM_UPS = 3;
+const WARM_UPS = 5;
 
 interface MachineOptions {
   readonly rounds: number;

@@ -30,7 +30,7 @@ const PEERS: readonly ProxySubject[] = [
 ];
 
 /** On two saturated cores, V8 is still optimising the request path after six rounds. */
-const WARM_UPS = 9;
+export const WARM_UPS = 9;
 
 export interface ProxyOptions {
   /** Alternating rounds of all proxies. */

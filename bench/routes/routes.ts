@@ -12,7 +12,7 @@ import { startBackends } from "../proxy/backends.ts";
 import { startEnvoy } from "../proxy/envoy.ts";
 import { loadRound, ROUND_SECONDS } from "../proxy/load.ts";
 import { MAIN } from "../proxy/loads.ts";
-import type { ProxyOptions } from "../proxy/proxy.ts";
+import { type ProxyOptions, WARM_UPS } from "../proxy/proxy.ts";
 import { addRound, type Figures, inTurn, withProxies } from "../proxy/rounds.ts";
 import type { ProxySubject } from "../proxy/subject.ts";
 import { instance, startAgent } from "../proxy/weir.ts";
@@ -63,6 +63,7 @@ export async function routes({ rounds, long, say }: ProxyOptions): Promise<Bench
         name: "",
         rounds,
         say,
+        warmUps: WARM_UPS,
       });
     });
     const ratio = (name: string, other: string): number =>
