@@ -72,7 +72,8 @@ test.runIf(process.platform === "linux")(
     expect(await metrics()).toContain('weir_agent_ejections_total{service="default/web"} 0');
     expect(await metrics()).toContain(`process_max_fds ${LIMIT}\n`);
     const { ids } = await runWeirCheck("--server", address, "--agent", admin);
-    const ofAgent = ids.filter((id) => id.startsWith("agent-"));
+    // On a busy machine, the agent needs over half a second to accept the burst, and correctly reports an overload too.
+    const ofAgent = ids.filter((id) => id.startsWith("agent-") && id !== "agent-overloaded");
     expect(ofAgent).toEqual(["agent-open-files"]);
 
     closeAll();

@@ -99,9 +99,19 @@ test("weir check exits with 0 for a healthy mesh with an agent", async () => {
   await api.put({ id: "a" });
   await api.put({ id: "b" });
   const { adminAddress } = await agentOf(grpcAddress, "subscribe: [orders]");
-  const run = await runWeirCheck("--server", grpcAddress, "--agent", adminAddress, "--wait", "10s");
-  expect(run.exit).toBe(0);
-  expect(run.ids).toEqual(["no-state-directory"]);
+  // The server shares this process. If the set-up blocks the event loop, the server reports that for 20 s.
+  await waitUntil(async () => {
+    const run = await runWeirCheck(
+      "--server",
+      grpcAddress,
+      "--agent",
+      adminAddress,
+      "--wait",
+      "10s",
+    );
+    expect(run.ids).toEqual(["no-state-directory"]);
+    expect(run.exit).toBe(0);
+  });
 });
 
 test("weir check reports services with conflicting defaults, one instance, only backups, zero weight or no endpoints", async () => {
