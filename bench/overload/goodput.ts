@@ -13,6 +13,7 @@ const CPU_SHARE = { min: 0.1, max: 0.2 };
 const PEAK_CONCURRENCY = 64;
 
 const WARM_UP_MS = 4_000;
+const SEND_INTERVAL_MS = 10;
 
 /** The overload runs for `leadMs` before its responses count. */
 const OVERLOAD = { leadMs: 2 * DEADLINE_MS, countMs: 12_000 };
@@ -33,11 +34,13 @@ export interface Goodput {
   readonly overloaded: number;
   /** The share of its CPU limit that the twin used. A low share means that the load generator limited the peak. */
   readonly saturation: number;
+  /** The requests sent to the subject for each response of the twin. */
+  readonly offered: number;
 }
 
 /**
  * Saturates `twin` while it overloads `subject`. The speed of a shared machine drifts too much to measure the peak at another time.
- * The subject gets three requests for each response of the twin, however slowly the subject responds.
+ * The subject gets three times the twin's rate of responses, however slowly the subject responds.
  */
 export async function measureGoodput(
   subject: Target,
@@ -59,24 +62,27 @@ async function warmUpAndOverload(
   const warmUp = (): void => void (phase === "warm-up" && crowd.send(warmUp));
   const saturate = (): void => {
     if (phase !== "over") reference.send(saturate);
-    if (phase === "overload") for (let i = 0; i < OVERLOAD_FACTOR; i++) crowd.send();
   };
   for (let i = 0; i < PEAK_CONCURRENCY; i++) {
     warmUp();
     saturate();
   }
   await delay(WARM_UP_MS);
-  const wantedShare = WANTED_PEAK * (await cpuSecondsPerRequest(twin));
+  const secondsPerRequest = await cpuSecondsPerRequest(twin);
+  const wantedShare = WANTED_PEAK * secondsPerRequest;
   const share = Math.min(CPU_SHARE.max, Math.max(CPU_SHARE.min, wantedShare));
   const measure = async (): Promise<Goodput> => {
     phase = "overload";
     const beforeMs = cpuMs(twin.pid);
-    const [peak, overloaded] = await Promise.all([
-      successRate(reference, times),
-      successRate(crowd, times),
+    const load = offerSteadily(crowd, reference, share / secondsPerRequest);
+    const [peak, overloaded, sent] = await Promise.all([
+      ratePerSecond(() => reference.successes, times),
+      ratePerSecond(() => crowd.successes, times),
+      ratePerSecond(load.sentCount, times),
     ]);
+    load.stop();
     const saturation = (cpuMs(twin.pid) - beforeMs) / (share * (times.leadMs + times.countMs));
-    return { peak, overloaded, saturation };
+    return { peak, overloaded, saturation, offered: sent / peak };
   };
   try {
     return await withCpuLimit(twin.pid, share, () => withCpuLimit(subject.pid, share, measure));
@@ -87,14 +93,36 @@ async function warmUpAndOverload(
   }
 }
 
-async function successRate(
-  clients: Clients,
+/**
+ * Sends requests at a multiple of the twin's average rate. Following its individual responses would leave the subject without
+ * requests whenever the twin collects garbage, so the subject's goodput would include the pauses of both processes.
+ * @param expectedRate counts as one second of the average, so that the overload starts at full strength
+ */
+function offerSteadily(
+  crowd: Clients,
+  reference: Clients,
+  expectedRate: number,
+): { sentCount(): number; stop(): void } {
+  const [before, startMs] = [reference.successes, performance.now()];
+  let [due, sent, lastMs] = [0, 0, startMs];
+  const timer = setInterval(() => {
+    const nowMs = performance.now();
+    const perMs = (expectedRate + reference.successes - before) / (1_000 + nowMs - startMs);
+    due += OVERLOAD_FACTOR * perMs * (nowMs - lastMs);
+    lastMs = nowMs;
+    for (; sent < due; sent++) crowd.send();
+  }, SEND_INTERVAL_MS);
+  return { sentCount: () => sent, stop: () => clearInterval(timer) };
+}
+
+async function ratePerSecond(
+  count: () => number,
   { leadMs, countMs }: typeof OVERLOAD,
 ): Promise<number> {
   await delay(leadMs);
-  const [before, startMs] = [clients.successes, performance.now()];
+  const [before, startMs] = [count(), performance.now()];
   await delay(countMs);
-  return (1_000 * (clients.successes - before)) / (performance.now() - startMs);
+  return (1_000 * (count() - before)) / (performance.now() - startMs);
 }
 
 async function cpuSecondsPerRequest({ pid, clients }: Target): Promise<number> {

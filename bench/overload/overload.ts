@@ -83,12 +83,13 @@ async function goodputFigures(
 ): Promise<Record<string, number>> {
   const figures: Record<string, number> = {};
   const saturations: number[] = [];
+  const loads: number[] = [];
   let unreported = 0;
   const ratios: number[] = [];
   const probes: Promise<boolean>[] = [];
   for (const { name, targetIn } of WORKLOADS) {
     if (!name.includes(only)) continue;
-    const { peak, overloaded, saturation } = await withMeshes(async (meshes) => {
+    const { peak, overloaded, saturation, offered } = await withMeshes(async (meshes) => {
       const [subject, twin] = await Promise.all([targetIn(meshes), targetIn(meshes)]);
       const probing = setInterval(() => probes.push(subject.isReady().catch(() => false)), 2_000);
       const goodput = await measureGoodput(subject, twin, long);
@@ -98,8 +99,9 @@ async function goodputFigures(
       return goodput;
     });
     say(
-      `${name}: peak ${Math.round(peak)}/s at ${round(saturation)} of the CPU limit, goodput ${Math.round(overloaded)}/s`,
+      `${name}: peak ${Math.round(peak)}/s at ${round(saturation)} of the CPU limit, goodput ${Math.round(overloaded)}/s with ${round(offered)} times the load`,
     );
+    loads.push(round(offered));
     saturations.push(round(saturation));
     ratios.push(round(overloaded / peak));
     figures[`peak_per_second_${name}`] = Math.round(peak);
@@ -110,6 +112,7 @@ async function goodputFigures(
     ...figures,
     goodput_ratio_min: Math.min(...ratios),
     peak_saturation_min: Math.min(...saturations),
+    offered_ratio_min: Math.min(...loads),
     unreported_overloads: unreported,
     failed_probes: failed.length,
   };
