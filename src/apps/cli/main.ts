@@ -237,6 +237,8 @@ if (process.argv[2] === "kubernetes")
   (await import("../../shared/process/release-memory.ts")).keepHeapSmall();
 if (process.argv[2] === "agent" || process.argv[2] === "gateway")
   (await import("../../shared/process/release-memory.ts")).limitStartMemory();
+if (process.argv[2] === "server")
+  (await import("../../shared/process/release-memory.ts")).disablePretenuring();
 
 const programs = createProgramLoader({
   context,

@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import type { MutualTlsAcceptor } from "../../identity/tls/mesh-port.ts";
 import { RENEWAL_PROTOCOL } from "../../identity/tls/renewal-protocol.ts";
+import { TransientMap } from "../../shared/core/transient-map.ts";
 import type { AdmissionQueues } from "../../shared/listener/admission.ts";
 import { blockSelfDial, unblockSelfDial } from "../../shared/listener/dial.ts";
 import {
@@ -65,7 +66,7 @@ export class ProxyListener {
   readonly #mesh: MutualTlsAcceptor | undefined;
   readonly #headTimeoutMs: number;
   /** The relay of each client socket. On a TLS port, a socket is added after its handshake. */
-  readonly #relays = new Map<Socket, ClientConnectionRelay>();
+  readonly #relays = new TransientMap<Socket, ClientConnectionRelay>();
   readonly #tunnels = new Map<Socket, { readonly host: string; readonly context: RelayContext }>();
   #listener: Listener | undefined;
   #allowDialling: (() => void) | undefined;

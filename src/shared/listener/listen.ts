@@ -3,6 +3,7 @@ import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import { joinHostPort, parseHostPort, portOf } from "../core/host-port.ts";
 import { errorMessage, MeshError, type MeshErrorCode } from "../core/mesh-error.ts";
 import { quoteUntrusted } from "../core/text.ts";
+import { TransientMap } from "../core/transient-map.ts";
 import { errorCodeAndMessage } from "../network/error-text.ts";
 import { closeIfLowOnFiles } from "../process/open-files.ts";
 import { repeatTogether } from "../timing/repeat.ts";
@@ -82,7 +83,7 @@ export async function listen(
     const message = `cannot listen on ${quoteUntrusted(address)}: write HOST:PORT, for example 127.0.0.1:15001`;
     throw new MeshError("INVALID_ARGUMENT", message);
   }
-  const sockets = new Set<Socket>();
+  const sockets = new TransientMap<Socket, true>();
   const { admission, maxConnections = Number.POSITIVE_INFINITY } = options;
   let servedCount = 0;
   let acceptedCount = 0;
@@ -116,7 +117,7 @@ export async function listen(
     acceptedCount++;
     if (!options.usesReserve && closeIfLowOnFiles(socket, "accepted")) return;
     if (sockets.size >= maxConnections + SPARE_CONNECTIONS) return void socket.destroy();
-    sockets.add(socket);
+    sockets.set(socket, true);
     socket.once("close", () => {
       sockets.delete(socket);
       if (isStopped && sockets.size === 0) allClosed.resolve();
@@ -143,7 +144,7 @@ export async function listen(
       held.release();
       const cut = setTimeout(
         () => {
-          for (const socket of sockets) socket.destroy();
+          for (const socket of sockets.keys()) socket.destroy();
         },
         Math.max(0, endMs - performance.now()),
       );

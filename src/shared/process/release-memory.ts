@@ -108,6 +108,15 @@ function residentBytes(): number {
 }
 
 /**
+ * Stops V8 from allocating directly in the old generation, which it does for code whose objects have outlived a collection.
+ * A replica's short calls share their code with long-lived streams. Each finished call would then be retained until a full
+ * collection. Call before loading the replica's code.
+ */
+export function disablePretenuring(): void {
+  setFlagsFromString("--no-allocation-site-pretenuring");
+}
+
+/**
  * Keeps a replica's young generation at the size that it has after startup. A large import would double that size, and
  * the rarer collections would also leave more unused buffers allocated.
  * @returns a function that restores V8's defaults
