@@ -30,10 +30,22 @@ test("the accept queue is shortened during a connection flood, and restored afte
     run(1, 0);
     run(20, 8);
   }
-  expect(lengths).toEqual([160, 80]);
+  expect(new Set(lengths.splice(0))).toEqual(new Set([320, 160, 80]));
   run(200, 0);
-  expect(lengths).toEqual([160, 80, Number.POSITIVE_INFINITY]);
+  expect(lengths).toEqual([Number.POSITIVE_INFINITY]);
   expect(turns).toEqual([]);
+});
+
+test("a shortened accept queue has twice its length for a fifth of each cycle", () => {
+  const { run, lengths } = aPort();
+  run(49, 8);
+  const byTurn = Array.from({ length: 40 }, () => {
+    run(1, 8);
+    return lengths.at(-1);
+  });
+  const cycle = [...Array(4).fill(320), ...Array(16).fill(160)];
+  expect(byTurn).toEqual([...cycle, ...cycle]);
+  expect(lengths).toHaveLength(4);
 });
 
 test("the limit on connections waiting to be accepted is not lowered by steady load, a short burst or a process pause", () => {

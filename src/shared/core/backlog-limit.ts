@@ -9,8 +9,11 @@ const MIN_ACCEPTED = 32;
 /** A flood has ended when the port has kept up for most of this time. */
 const REVIEW_MS = 1_000;
 
-/** How long a connection waits in the shortened queue. */
+/** How long a connection waits in the shortened queue. A refill can double the wait. */
 const TARGET_WAIT_MS = 200;
+
+/** The share of each cycle during which the queue refills. A cycle lasts for one queue length of connections. */
+const REFILL_SHARE = 0.2;
 
 interface BacklogLoop extends AdmissionHooks {
   readonly after: (delayMs: number, task: () => void) => void;
@@ -33,6 +36,10 @@ export class AcceptQueueLimiter {
   #turnAtMs = 0;
   /** The total time since the last periodic check during which connections arrived faster than they were accepted. */
   #behindMs = 0;
+  /** The length of the shortened queue between refills. */
+  #length = 0;
+  #appliedLength = Number.POSITIVE_INFINITY;
+  #acceptedInCycle = 0;
 
   /** @param resize sets the length of the queue. `Infinity` restores its full length. */
   constructor(loop: BacklogLoop, socketCount: number, resize: (length: number) => void) {
@@ -56,6 +63,7 @@ export class AcceptQueueLimiter {
       this.#sinceMs = undefined;
       return;
     }
+    this.#acceptedInCycle += this.#accepted - this.#acceptedBeforeTurn;
     this.#acceptedBeforeTurn = this.#accepted;
     const nowMs = this.#loop.nowMs();
     this.#behindMs += nowMs - this.#turnAtMs;
@@ -63,11 +71,29 @@ export class AcceptQueueLimiter {
     const elapsedMs = nowMs - this.#sinceMs;
     if (elapsedMs >= INTERVAL_MS && this.#accepted >= MIN_ACCEPTED) {
       if (!this.#isLimited) this.#keepLimited();
-      this.#resize(Math.ceil((this.#accepted * TARGET_WAIT_MS) / elapsedMs));
+      this.#length = Math.ceil((this.#accepted * TARGET_WAIT_MS) / elapsedMs);
       this.#beginInterval();
     }
+    if (this.#isLimited) this.#refillInBatches();
     this.#loop.nextTurn(this.#turn);
   };
+
+  /**
+   * Doubles the limit briefly in each cycle, so that the queue less often has only one free place. While a single place
+   * is free, Linux answers every connection request. All but one of those clients consider themselves connected, and
+   * their kernels deliver the requests much later, even after the clients have given up. A refill helps only clients
+   * whose round trip is shorter than the refill.
+   */
+  #refillInBatches(): void {
+    if (this.#acceptedInCycle >= this.#length) this.#acceptedInCycle = 0;
+    const isRefilling = this.#acceptedInCycle < REFILL_SHARE * this.#length;
+    this.#apply(isRefilling ? 2 * this.#length : this.#length);
+  }
+
+  #apply(length: number): void {
+    if (length !== this.#appliedLength) this.#resize(length);
+    this.#appliedLength = length;
+  }
 
   /**
    * Keeps the accept queue short until a periodic check finds that the flood has ended. Restoring the full length as
@@ -80,7 +106,7 @@ export class AcceptQueueLimiter {
     this.#loop.after(REVIEW_MS, () => {
       this.#isLimited = this.#behindMs >= REVIEW_MS / 3;
       if (this.#isLimited) this.#keepLimited();
-      else this.#resize(Number.POSITIVE_INFINITY);
+      else this.#apply(Number.POSITIVE_INFINITY);
     });
   }
 

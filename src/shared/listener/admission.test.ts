@@ -32,7 +32,7 @@ test("a listener shrinks its accept backlog during a connection flood, and resto
   for (let i = 0; i < 100; i++) server.emit("connection");
   now.mockReturnValue(1_000);
   await waitUntil(() => expect(listen).toHaveBeenCalledTimes(2));
-  expect(listen.mock.calls).toEqual([[20], [4_096]]);
+  expect(listen.mock.calls).toEqual([[40], [4_096]]);
   expect(listen.mock.results.map(({ value }) => value)).toEqual([0, 0]);
   expect(overloaded).toHaveBeenCalledOnce();
 });
