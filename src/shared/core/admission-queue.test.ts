@@ -82,11 +82,13 @@ test("a full queue rejects its oldest work", () => {
 test.each([
   { requestsPerTurn: 100, connections: 20 },
   { requestsPerTurn: 50, connections: 10 },
+  { requestsPerTurn: 25, connections: 160 },
+  { requestsPerTurn: 25, connections: 5, policy: { busyCount: 50 } },
   { requestsPerTurn: 10, connections: 160 },
 ])(
   "$requestsPerTurn requests per event loop turn leave room for $connections new connections in 20 turns",
   (row) => {
-    const requests = aQueue({ ...POLICY, perTurn: 100 });
+    const requests = aQueue({ ...POLICY, perTurn: 100, ...row.policy });
     const connections = aQueue(POLICY, { yieldsTo: () => requests.queue });
     connections.arrive(500);
     for (let turn = 0; turn < 24; turn++) {
@@ -97,6 +99,41 @@ test.each([
     expect(connections.started).toHaveLength(row.connections);
   },
 );
+
+test.each([
+  { isFlooded: true, perTurn: [0, 1, 2, 3, 4, 5, 6, 7, 8, 8] },
+  { isFlooded: false, perTurn: [8, 8] },
+])("when requests pause, new connections start at $perTurn per turn (flood: $isFlooded)", (row) => {
+  let isFlooded = true;
+  const requests = aQueue({ ...POLICY, perTurn: 100 });
+  const connections = aQueue(POLICY, { yieldsTo: () => (isFlooded ? requests.queue : undefined) });
+  connections.arrive(500);
+  connections.run(2);
+  requests.run(1, 100);
+  connections.run(1);
+  isFlooded = row.isFlooded;
+  const perTurn = row.perTurn.map(() => {
+    connections.started.length = 0;
+    connections.run(1);
+    return connections.started.length;
+  });
+  expect(perTurn).toEqual(row.perTurn);
+});
+
+test("requests from before a flood do not delay its connections", () => {
+  let isFlooded = true;
+  const requests = aQueue({ ...POLICY, perTurn: 100 });
+  const connections = aQueue(POLICY, { yieldsTo: () => (isFlooded ? requests.queue : undefined) });
+  connections.arrive(500);
+  connections.run(2);
+  isFlooded = false;
+  requests.run(5, 100);
+  connections.run(1);
+  isFlooded = true;
+  connections.started.length = 0;
+  connections.run(4);
+  expect(connections.started).toHaveLength(32);
+});
 
 test("the admission queue reports an overload for a lasting backlog, but not for a burst", () => {
   const overloaded = vi.fn();

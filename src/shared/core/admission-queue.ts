@@ -22,6 +22,8 @@ export interface AdmissionPolicy {
   readonly maxWaiting: number;
   /** Whether new work evicts old work after a long backlog. For clients that keep sending while their work waits. */
   readonly shedsEarly?: boolean;
+  /** Other queues yield to this queue while it starts this many items within two turns. Default: `perTurn`. */
+  readonly busyCount?: number;
 }
 
 export interface AdmissionHooks {
@@ -34,7 +36,7 @@ export interface AdmissionHooks {
   readonly hasRoom?: () => boolean;
   /**
    * Returns a queue that currently has priority. While that queue is busy, this queue starts only one item for every
-   * `perTurn` items that the other queue starts.
+   * `perTurn` items that the other queue starts. Afterwards, this queue's quota recovers by one item per turn.
    */
   readonly yieldsTo?: (() => AdmissionQueue | undefined) | undefined;
 }
@@ -70,9 +72,11 @@ export class AdmissionQueue {
   #total = 0;
   /**
    * The `yieldsTo` queue's total of started items at three moments: one turn ago, two turns ago, and at this queue's
-   * last start.
+   * last start. The first two are `NaN` if that queue had no priority then.
    */
-  readonly #preferred = { oneTurnAgo: 0, twoTurnsAgo: 0, atLastStart: 0, isBusy: false };
+  readonly #preferred = { oneTurnAgo: Number.NaN, twoTurnsAgo: Number.NaN, atLastStart: 0 };
+  /** The number of turns since the `yieldsTo` queue was last busy. */
+  #calmTurns = Number.POSITIVE_INFINITY;
   #rejected = 0;
   #isTurnAwaited = false;
   #isTrimming = false;
@@ -199,22 +203,32 @@ export class AdmissionQueue {
   }
 
   /**
-   * Marks the `yieldsTo` queue as busy if it started `perTurn` items within two turns. One turn is too short, because a
-   * request and its response arrive in different turns.
+   * Marks the `yieldsTo` queue as busy if it started `busyCount` items within two turns. One turn is too short,
+   * because a request and its response arrive in different turns.
    */
   #observePreferred(): void {
     const preferred = this.#loop.yieldsTo?.();
-    if (preferred === undefined) return;
     const seen = this.#preferred;
-    seen.isBusy = preferred.#total - seen.twoTurnsAgo >= preferred.#policy.perTurn;
+    if (preferred === undefined) {
+      seen.oneTurnAgo = seen.twoTurnsAgo = Number.NaN;
+      this.#calmTurns = Number.POSITIVE_INFINITY;
+      return;
+    }
+    const { perTurn, busyCount = perTurn } = preferred.#policy;
+    const isBusy = preferred.#total - seen.twoTurnsAgo >= busyCount;
+    this.#calmTurns = isBusy ? 0 : this.#calmTurns + 1;
     seen.twoTurnsAgo = seen.oneTurnAgo;
     seen.oneTurnAgo = preferred.#total;
   }
 
+  /**
+   * The quota recovers gradually, because a new connection sends its first request several turns later. A full quota after
+   * each short lull would admit far more connections than the process needs to stay busy.
+   */
   #mustYield(): boolean {
-    const { isBusy, atLastStart } = this.#preferred;
-    const preferred = isBusy ? this.#loop.yieldsTo?.() : undefined;
-    return preferred !== undefined && preferred.#total - atLastStart < preferred.#policy.perTurn;
+    const preferred = this.#started < this.#calmTurns ? undefined : this.#loop.yieldsTo?.();
+    if (preferred === undefined) return false;
+    return preferred.#total - this.#preferred.atLastStart < preferred.#policy.perTurn;
   }
 
   #oldestWaitMs(nowMs: number): number {

@@ -61,7 +61,10 @@ export class AdmissionQueues {
   };
 
   /** The HTTP/1.1 requests of all proxy ports. */
-  readonly requests = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 192 }, this.#requestLoop);
+  readonly requests = new AdmissionQueue(
+    { ...REQUEST_LIMITS, perTurn: 192, busyCount: 96 },
+    this.#requestLoop,
+  );
 
   /** The HTTP/2 requests of all proxy ports. */
   readonly streams = new AdmissionQueue(
