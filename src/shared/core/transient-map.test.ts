@@ -1,8 +1,10 @@
 import { expect, test } from "vitest";
 import { TransientMap } from "./transient-map.ts";
 
-test.each([Map, TransientMap])("$name allows changes during an iteration", (Table) => {
-  const map = new Table();
+test.each([
+  { name: "Map", map: new Map() },
+  { name: "TransientMap", map: new TransientMap() },
+])("$name allows changes during an iteration", ({ map }) => {
   const [a, b, c] = [{ id: "a" }, { id: "b" }, { id: "c" }];
   for (const key of [a, b, c]) map.set(key, key.id);
   const seen = [];
