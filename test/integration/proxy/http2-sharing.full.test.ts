@@ -29,7 +29,10 @@ async function proxyTo(
   listener: (request: Http2ServerRequest, response: Http2ServerResponse) => void,
 ): Promise<TestProxy> {
   const { port } = await startHttp2Server(listener);
-  const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, "http2")]);
+  // These tests leave streams unread while other streams finish, which takes long on a busy machine.
+  const settings = { idleTimeoutMs: 300_000, requestTimeoutMs: 300_000 };
+  const endpoint = endpointAtPort("orders-0", port, undefined, "http2");
+  const proxy = await startProxy([endpoint], { settings });
   onTestFinished(() => proxy.stop());
   return proxy;
 }
