@@ -187,6 +187,17 @@ export interface Exchange {
   isDelayed?: boolean;
   /** The client has cancelled the request, or has closed at least its sending side. Default: `false`. */
   readonly seemsAbandoned?: boolean;
+  /**
+   * The client has cancelled the request, has closed its connection, or has half-closed noticeably later than its request.
+   * `attempt` then ends as `client-gone` without sending. Either `attempt` or `reject` must still be called, to close the
+   * client's connection. Default: `false`.
+   */
+  readonly hasLeft?: boolean;
+  /**
+   * Whether the latest attempt has written the request to an endpoint's connection, or has opened its TCP connection. It
+   * is `false` while the attempt is queued or connecting, and keeps its value until the next attempt.
+   */
+  readonly isSent?: boolean;
   /** Headers that `reject` and `respond` add, unless the response already has headers with the same names. */
   ownHeaders?: HeaderList | undefined;
   /** A custom error page that `reject` and `respond` send instead of their message. gRPC clients do not get it. */

@@ -33,6 +33,8 @@ export interface AttemptContext {
   readonly upload: RequestUpload;
   /** Whether the client has half-closed. The half-close is forwarded to the endpoint. */
   readonly isHalfClosed: boolean;
+  readonly hasLeft: boolean;
+  isSent: boolean;
   /** Header lines that the agent adds to the final response. */
   readonly addedLines: string;
   /** Called when both the request and the response are complete. */
@@ -95,6 +97,12 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
   }
 
   connected(connection: RequestCarrier): void {
+    // A destroyed client socket emits `close` only later.
+    if (this.#context.hasLeft) {
+      this.#connection = connection;
+      this.clientClosed();
+      return;
+    }
     const elapsedMs = performance.now() - this.#waitsSinceMs;
     const usedMs = Math.min(elapsedMs, this.#context.client.timer.begunMs);
     this.#timeoutMs = Math.max(1, this.#timeoutMs - usedMs);
@@ -169,6 +177,8 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
 
   clientEnded(): void {
     if (this.#phase === "asked") this.#listener.clientEnded?.();
+    else if (this.#phase === "connecting" && this.#context.hasLeft)
+      this.fail("client-gone", "the client closed the connection");
   }
 
   /** Forwards the client's half-close to the endpoint. */
@@ -218,6 +228,7 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
 
   #ask(connection: RequestCarrier): void {
     const { upload, client, isHalfClosed } = this.#context;
+    this.#context.isSent = true;
     connection.user = this;
     this.#connection = connection;
     this.#isReused = connection.answeredCount > 0;

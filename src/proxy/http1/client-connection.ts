@@ -11,6 +11,7 @@ import {
   skipLeadingEmptyLines,
 } from "../http1-parser/request-head.ts";
 import { sanitiseEdgeHead } from "../relay/forwarding-headers.ts";
+import { halfCloseClock } from "../relay/half-close.ts";
 import { LazyTimer } from "../relay/lazy-timer.ts";
 import type { ClientConnectionRelay, RelayContext } from "../relay/relay-context.ts";
 import { startRequest } from "../relay/start-request.ts";
@@ -61,6 +62,7 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientConnect
   readonly caller: InboundCaller | undefined;
   readonly timer = new LazyTimer(() => this.#exchange?.timePassed());
   idleTimeoutMs = DEFAULT_IDLE_TIMEOUT_MS;
+  halfCloseDelayMs: number | undefined;
   readonly #context: RelayContext;
   readonly #socket: Socket;
   /** On a public port, whether the peer is a trusted proxy; `undefined` on other ports. */
@@ -78,6 +80,7 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientConnect
   #unread: Buffer | undefined;
   #isReading = false;
   #hasEnded = false;
+  #lastReadMark = 0;
   /** Whether the connection closes after the current response. */
   #isLast = false;
   #isDraining = false;
@@ -214,6 +217,7 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientConnect
 
   readonly #received = (bytes: Buffer): void => {
     if (this.#phase === "closing") return;
+    this.#lastReadMark = halfCloseClock.mark();
     const unread = this.#unread;
     this.#unread = undefined;
     if (unread === undefined) this.#read(bytes, true);
@@ -295,6 +299,7 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientConnect
 
   readonly #clientEnded = (): void => {
     this.#hasEnded = true;
+    this.halfCloseDelayMs = halfCloseClock.msSince(this.#lastReadMark);
     if (this.#exchange === undefined) this.#socket.destroySoon();
     else this.#exchange.clientEnded();
   };

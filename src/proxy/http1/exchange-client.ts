@@ -13,6 +13,8 @@ export interface Http1ExchangeClient extends ResponseSink {
   /** How long a client may leave the end of a response unread. */
   idleTimeoutMs: number;
   readonly isGone: boolean;
+  /** The time between the client's last bytes and its half-close. Unset if it has not half-closed. */
+  readonly halfCloseDelayMs?: number | undefined;
   /** Whether the connection has carried an earlier request. */
   readonly isReused: boolean;
   /** Whether the client has not yet read what was sent. */

@@ -20,6 +20,7 @@ import { findHeaderValue } from "../http1-parser/connection-options.ts";
 import type { Refusal } from "../http1-parser/refusal.ts";
 import type { RequestHead } from "../http1-parser/request-head.ts";
 import type { EndpointPools } from "../relay/endpoint-pools.ts";
+import { HALF_CLOSE_GRACE_MS, MAX_HALF_CLOSE_MS } from "../relay/half-close.ts";
 import { chooseReportFormat } from "../relay/report-format.ts";
 import { type AttemptContext, Http1Attempt } from "./attempt.ts";
 import { buildEndpointHead, withTraceparent } from "./endpoint-head.ts";
@@ -27,12 +28,6 @@ import type { Http1ExchangeClient } from "./exchange-client.ts";
 import { RequestUpload } from "./request-upload.ts";
 import { MirroredRequest } from "./shadow-copy.ts";
 import { UpgradeTunnel } from "./tunnel.ts";
-
-/**
- * A client that half-closes may have left, or may be waiting for its response. The half-close is forwarded to the
- * endpoint only after this delay, within which most responses arrive.
- */
-const HALF_CLOSE_GRACE_MS = 1_000;
 
 const NOT_SENT_FIELD = `connection: ${NOT_SENT_HEADER_TOKEN}\r\n`;
 
@@ -47,6 +42,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
   readonly upload: RequestUpload;
   isHalfClosed = false;
   isShed = false;
+  isSent = false;
   addedLines = "";
   ownHeaders: HeaderList | undefined;
   errorPage: ErrorPage | undefined;
@@ -55,7 +51,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
   #tunnel: UpgradeTunnel | undefined;
   #halfClose: NodeJS.Timeout | undefined;
   #endedAtMs: number | undefined;
-  #halfCloseGraceMs = HALF_CLOSE_GRACE_MS;
+  #isInbound = false;
 
   constructor(
     pools: EndpointPools,
@@ -105,6 +101,14 @@ export class Http1Exchange implements Exchange, AttemptContext {
     return this.client.isGone || this.#endedAtMs !== undefined;
   }
 
+  get hasLeft(): boolean {
+    const { isGone, halfCloseDelayMs } = this.client;
+    if (isGone || halfCloseDelayMs === undefined) return isGone;
+    // The caller's agent, which always adds this header, delays even a prompt half-close.
+    const isForwarded = this.#isInbound && this.head.forwardedProto !== "";
+    return halfCloseDelayMs > MAX_HALF_CLOSE_MS + (isForwarded ? HALF_CLOSE_GRACE_MS : 0);
+  }
+
   get halfClosedForMs(): number | undefined {
     return this.#endedAtMs && performance.now() - this.#endedAtMs;
   }
@@ -134,7 +138,10 @@ export class Http1Exchange implements Exchange, AttemptContext {
     listener: AttemptListener,
   ): void {
     const { client, head, host } = this;
-    if (client.isGone) {
+    this.isSent = false;
+    this.#isInbound = listener.ownReport !== undefined;
+    if (this.hasLeft) {
+      if (!client.isGone) client.close();
       listener.attemptEnded("client-gone", 0, "the client closed the connection");
       return;
     }
@@ -154,8 +161,6 @@ export class Http1Exchange implements Exchange, AttemptContext {
     const headText = traceparent === undefined ? ownText : withTraceparent(ownText, traceparent);
     const pool = this.#pools.forRequest(target, head.upgrade);
     client.idleTimeoutMs = limits.idleTimeoutMs;
-    // An inbound listener forwards a half-close at once, because the caller's agent has already delayed it.
-    if (listener.ownReport !== undefined) this.#halfCloseGraceMs = 0;
     this.#attempt = new Http1Attempt(this, pool, limits, headText, timeoutMs, listener);
     this.#attempt.response.changes = route.changes?.response;
     this.#attempt.start();
@@ -260,11 +265,13 @@ export class Http1Exchange implements Exchange, AttemptContext {
     else {
       if (this.#attempt?.response.isRelayed !== true) this.#endedAtMs = performance.now();
       this.#attempt?.clientEnded();
+      // An inbound listener forwards a half-close at once, because the caller's agent has already delayed it.
+      const graceMs = this.#isInbound ? 0 : HALF_CLOSE_GRACE_MS;
       this.#halfClose = setTimeout(() => {
         this.isHalfClosed = true;
         if (this.#tunnel === undefined) this.#attempt?.endRequest();
         else this.#tunnel.clientEnded();
-      }, this.#halfCloseGraceMs);
+      }, graceMs);
     }
   }
 

@@ -343,10 +343,12 @@ export class Http2ClientConnection
   }
 
   #lost(detail: string): void {
-    for (const stream of this.streams.values()) {
-      const { user } = stream;
-      stream.close();
-      user?.lost(detail, false);
-    }
+    // Close all streams first, and end the queued requests before the others, whose freed streams they would take.
+    const streams = [...this.streams.values()];
+    const users = streams.map(({ user }) => user);
+    for (const stream of streams) stream.close();
+    const isSent = (user: unknown): boolean => user instanceof Http2Exchange && user.isSent;
+    users.sort((a, b) => Number(isSent(a)) - Number(isSent(b)));
+    for (const user of users) user?.lost(detail, false);
   }
 }

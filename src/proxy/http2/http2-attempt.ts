@@ -50,6 +50,7 @@ type Phase = "connecting" | "asked" | "relaying" | "over";
 /** One attempt to get a response over HTTP/2 from one endpoint. */
 export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseReceiver {
   changes: HeaderChanges | undefined;
+  isSent = false;
   readonly #exchange: StreamExchange;
   readonly #pool: Http2Pool;
   readonly #limits: AttemptLimits;
@@ -131,6 +132,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
       return;
     }
     this.#connection = connection;
+    this.isSent = true;
     exchange.stream.dueTick = this.#dueTick;
     this.#stream = connection.openRequestStream(this.#withTimeLeft(), !exchange.hasBody, this);
     exchange.replay();

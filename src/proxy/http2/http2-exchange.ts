@@ -122,6 +122,14 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamHandler {
     return this.stream.isClosed;
   }
 
+  get hasLeft(): boolean {
+    return this.stream.isClosed;
+  }
+
+  get isSent(): boolean {
+    return this.#attempt?.isSent === true;
+  }
+
   get elapsedMs(): number {
     return this.#arrivedAtMs === 0 ? 0 : performance.now() - this.#arrivedAtMs;
   }
@@ -145,6 +153,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamHandler {
     timeoutMs: number,
     listener: AttemptListener,
   ): void {
+    this.#attempt = undefined;
     if (this.stream.isClosed) {
       listener.attemptEnded("client-gone", 0, "the client cancelled the request");
       return;

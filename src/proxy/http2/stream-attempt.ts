@@ -55,6 +55,8 @@ export interface StreamExchange {
 export interface StreamAttempt {
   /** Whether the client's body is being sent to the endpoint. */
   readonly isSending: boolean;
+  /** See `Exchange.isSent`. */
+  readonly isSent: boolean;
   /** The client has sent more of its body. @param bytes are borrowed: copy what you keep. */
   upload(bytes: Buffer, from: number, to: number, isEnd: boolean): void;
   uploadTrailers(block: Buffer): void;

@@ -20,6 +20,7 @@ import type { EndpointPools } from "../relay/endpoint-pools.ts";
 import { ByteRelay } from "./byte-relay.ts";
 import type { QueuedTcpClient, TcpConnectionLimiter } from "./open-connections.ts";
 import { TunnelDenied } from "./tunnel-status.ts";
+import { WaitingClient } from "./waiting-client.ts";
 
 export interface TcpClient {
   /** Paused until an endpoint is connected. */
@@ -50,6 +51,7 @@ export class TcpExchange implements Exchange, ConnectionOwner, QueuedTcpClient {
   readonly hasLength = false;
   readonly host: string;
   readonly #client: TcpClient;
+  readonly #waiting: WaitingClient;
   readonly #open: TcpConnectionLimiter;
   readonly #tls: EndpointPools["tls"];
   #target: AttemptTarget | undefined;
@@ -65,6 +67,8 @@ export class TcpExchange implements Exchange, ConnectionOwner, QueuedTcpClient {
     this.#client = client;
     this.#open = pools.tcp;
     this.#tls = pools.tls;
+    const hasSent = client.isPreambleFromClient === true && client.preamble.length > 0;
+    this.#waiting = new WaitingClient(client.socket, hasSent);
     client.socket.once("close", () => this.#clientClosed());
   }
 
@@ -84,6 +88,14 @@ export class TcpExchange implements Exchange, ConnectionOwner, QueuedTcpClient {
     return this.#client.socket.destroyed;
   }
 
+  get hasLeft(): boolean {
+    return this.#waiting.hasLeft;
+  }
+
+  get isSent(): boolean {
+    return this.#relay !== undefined;
+  }
+
   header(): string {
     return "";
   }
@@ -95,7 +107,8 @@ export class TcpExchange implements Exchange, ConnectionOwner, QueuedTcpClient {
     timeoutMs: number,
     listener: AttemptListener,
   ): void {
-    if (this.#client.socket.destroyed) {
+    if (this.hasLeft) {
+      this.#client.socket.destroy();
       listener.attemptEnded("client-gone", 0, "the client closed the connection");
       return;
     }
@@ -140,6 +153,7 @@ export class TcpExchange implements Exchange, ConnectionOwner, QueuedTcpClient {
   }
 
   reject(status: number, reason: ReasonFlag, message: string): void {
+    this.#waiting.stop();
     if (!this.#client.socket.destroyed) this.#client.refuse({ status, reason, message });
   }
 
@@ -161,6 +175,12 @@ export class TcpExchange implements Exchange, ConnectionOwner, QueuedTcpClient {
 
   connected(connection: EndpointConnection): void {
     const { socket, preamble, status } = this.#client;
+    if (this.hasLeft) {
+      socket.destroy();
+      this.#clientClosed();
+      return;
+    }
+    this.#waiting.stop();
     // A connection may last for days, so the time to connect is taken as the endpoint's latency.
     this.#listener?.responseBegan();
     if (preamble.length > 0) connection.write("", preamble);
@@ -188,6 +208,7 @@ export class TcpExchange implements Exchange, ConnectionOwner, QueuedTcpClient {
 
   #clientClosed(): void {
     if (this.#relay !== undefined) return;
+    this.#waiting.stop();
     this.#connection?.destroy();
     this.#ended("client-gone", 0, "the client closed the connection");
   }

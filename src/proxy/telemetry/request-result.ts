@@ -8,9 +8,7 @@ import {
 import { CLIENT_CLOSED_REQUEST } from "../core/grpc-status.ts";
 import { resultOfGrpcCode, resultOfHttpStatus } from "../core/outcome.ts";
 import type { Exchange, ReasonFlag } from "../exchange.ts";
-
-/** A client that half-closes only because it has finished sending does so within this time of its request. */
-const MAX_HALF_CLOSE_MS = 400;
+import { MAX_HALF_CLOSE_MS } from "../relay/half-close.ts";
 
 /** A cancel after this share of the timeout counts as a timeout, because the client's deadline includes connecting. */
 const DEADLINE_SHARE = 0.8;

@@ -37,6 +37,7 @@ export class TranslatedAttempt implements StreamAttempt, Http1ExchangeClient {
   #isChunked = false;
   readonly #backlog: StreamBodyBuffer;
   #wasBlocked = false;
+  #wasSent = false;
 
   constructor(exchange: StreamExchange, pools: EndpointPools) {
     this.#exchange = exchange;
@@ -49,6 +50,10 @@ export class TranslatedAttempt implements StreamAttempt, Http1ExchangeClient {
 
   get caller(): InboundCaller | undefined {
     return this.#exchange.client.caller;
+  }
+
+  get isSent(): boolean {
+    return this.#inner?.isSent ?? this.#wasSent;
   }
 
   get isSending(): boolean {
@@ -94,6 +99,7 @@ export class TranslatedAttempt implements StreamAttempt, Http1ExchangeClient {
         this.#backlog.clear();
         exchange.webStatus = this.#inner?.webStatus;
         exchange.hasLength = this.#inner?.hasLength === true;
+        this.#wasSent = this.isSent;
         this.#inner = undefined;
         listener.attemptEnded(end, status, detail);
       },

@@ -13,6 +13,9 @@ export interface AttemptFailure {
 /** The abort reason for an attempt that reached the endpoint's agent, but not the endpoint itself. */
 export const NOT_SENT_ERROR = new Error(NOT_SENT_ERROR_TEXT);
 
+/** Shared by all requests: its stack is never read, and creating an error costs microseconds. */
+export const ATTEMPT_OVER = new Error("the attempt is over");
+
 export function hasNotSentHeader({
   connection,
 }: Readonly<Record<string, string | string[] | undefined>>) {

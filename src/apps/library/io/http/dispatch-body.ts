@@ -31,6 +31,11 @@ export class OutgoingRequestBody {
     return !this.#isConsumed || (this.#isComplete && this.#keptBytes <= MAX_REPLAYED_BYTES);
   }
 
+  /** Whether the application has supplied the whole body. */
+  get isWhole(): boolean {
+    return !this.#isOnce || this.#isComplete;
+  }
+
   get isStream(): boolean {
     return this.#isOnce;
   }

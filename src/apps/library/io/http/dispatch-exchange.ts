@@ -23,7 +23,13 @@ import { LazyTimer } from "../../../../proxy/relay/lazy-timer.ts";
 import type { MessageChanges } from "../../../../routing/core/message-changes.ts";
 import type { AttemptTarget } from "../../../../shared/core/attempt-target.ts";
 import { REFUSED_BY_HEADER } from "../../../../shared/core/request-outcome.ts";
-import { classifyAttemptError, hasNotSentHeader, NOT_SENT_ERROR } from "./attempt-error.ts";
+import {
+  ATTEMPT_OVER,
+  classifyAttemptError,
+  hasNotSentHeader,
+  NOT_SENT_ERROR,
+} from "./attempt-error.ts";
+import { AttemptHandler } from "./attempt-handler.ts";
 import { OutgoingRequestBody } from "./dispatch-body.ts";
 import {
   applicationCausedError,
@@ -90,7 +96,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   #sharedKey: string | undefined;
   /** The pool's key, if the attempt uses an HTTP/1.1 connection. */
   #http1Key: string | undefined;
-  #attemptCount = 0;
+  #attempt: AttemptHandler | undefined;
   #isPaused = false;
   #wasSent = false;
   /** The response status passed to the application; 0 until the headers arrive. */
@@ -126,7 +132,15 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   }
 
   get isUploaded(): boolean {
-    return this.#wasSent && this.#body?.isAwaited !== true;
+    return this.#body === undefined || this.#body.isWhole;
+  }
+
+  get isSent(): boolean {
+    return this.#wasSent;
+  }
+
+  get hasLeft(): boolean {
+    return this.aborted;
   }
 
   get seemsAbandoned(): boolean {
@@ -192,6 +206,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     timeoutMs: number,
     listener: AttemptListener,
   ): void {
+    this.#wasSent = false;
     if (this.#context.isCut) this.#fail(meshClosedAbortError(this.host, undefined));
     if (this.#isOver) {
       listener.attemptEnded("client-gone", 0, "");
@@ -200,7 +215,6 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#listener = listener;
     this.#changes = changes;
     this.#controller = undefined;
-    this.#wasSent = false;
     const { headersTimeout, bodyTimeout } = this.#options;
     const allowedMs = headersTimeout ? Math.min(timeoutMs, headersTimeout) : timeoutMs;
     this.#timer.start(allowedMs);
@@ -213,15 +227,16 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       headersTimeout: 0,
       bodyTimeout: bodyTimeout ?? limits.idleTimeoutMs,
     };
-    const http2 = usesHttp2(target, options) ? new Http2Attempt(options, this) : undefined;
+    const attempt = new AttemptHandler(this);
+    this.#attempt = attempt;
+    const http2 = usesHttp2(target, options) ? new Http2Attempt(options, attempt) : undefined;
     this.#sharedKey = http2 && target.key;
     this.#http1Key = http2 ? undefined : target.key;
     const sent = http2?.options ?? options;
-    const attempt = ++this.#attemptCount;
     this.#context.pools.send(target, limits, http2 !== undefined, (pool) => {
-      if (this.#listener === undefined || attempt !== this.#attemptCount) return true;
-      if (this.#inContext === undefined) return pool.dispatch(sent, http2 ?? this);
-      return this.#inContext(() => pool.dispatch(sent, http2 ?? this));
+      if (attempt.isDetached) return true;
+      if (this.#inContext === undefined) return pool.dispatch(sent, http2 ?? attempt);
+      return this.#inContext(() => pool.dispatch(sent, http2 ?? attempt));
     });
   }
 
@@ -261,20 +276,18 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       this.#timer.restart();
       return;
     }
+    // Read before the attempt ends, because a retry replaces the controller.
+    const controller = this.#controller;
     // Retire the shared connection: it may be dead, and cancelling a stream does not close it.
     if (this.#wasSent && this.#sharedKey !== undefined) this.#context.pools.retire(this.#sharedKey);
     if (this.#wasSent && this.#body?.isAwaited === true)
       this.#end("client-slow", 0, "the request's body did not arrive in time");
     else if (this.#wasSent) this.#end("timed-out", 0, "no response in time");
     else this.#end("pool-full", 0, "no connection was free (pool.maxConnectionsPerEndpoint)");
-    this.#controller?.abort(ATTEMPT_OVER);
+    controller?.abort(ATTEMPT_OVER);
   }
 
   onRequestStart(controller: Controller): void {
-    if (this.#listener === undefined) {
-      controller.abort(ATTEMPT_OVER);
-      return;
-    }
     this.#controller = controller;
     this.#wasSent = true;
     if (this.#isPaused) controller.pause();
@@ -328,6 +341,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     const listener = this.#listener;
     this.#listener = undefined;
     this.#timer.end();
+    this.#attempt?.detach();
     inner.abort(ATTEMPT_OVER);
     setImmediate(() => listener?.attemptEnded("refused", 0, "a rule retries its status"));
   }
@@ -404,6 +418,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     const listener = this.#listener;
     this.#listener = undefined;
     this.#timer.end();
+    this.#attempt?.detach();
     listener?.attemptEnded(end, status, detail);
   }
 
@@ -413,9 +428,6 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#handler.onResponseError?.(this, error);
   }
 }
-
-/** Shared by all requests: its stack is never read, and creating an error costs microseconds. */
-const ATTEMPT_OVER = new Error("the attempt is over");
 
 /** WebSockets and tunnels use HTTP/1.1, as few servers support them over HTTP/2. */
 function usesHttp2({ protocol }: AttemptTarget, options: Dispatcher.DispatchOptions): boolean {
