@@ -75,6 +75,9 @@ export interface AttemptListener {
   /** Called before `attemptEnded` if the endpoint's agent rejected the request. `cause` comes from that agent's header. */
   refusedBy?(cause: string): void;
 
+  /** Called just before the attempt ends as `connect-failed`, if the connection or its handshake timed out. */
+  connectTimedOut?(): void;
+
   /**
    * Called exactly once for each attempt.
    * @param status the response status; 0 if there was no response.

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
+import { ConnectTimeoutError } from "../../shared/network/connect-timeout.ts";
 import { closeIfLowOnFiles } from "../../shared/process/open-files.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import type { MuxStream } from "../mux/mux-stream.ts";
@@ -233,10 +234,10 @@ export class EndpointConnection implements RequestCarrier {
   }
 
   /** @param why reported to the owner if the connection was never used. */
-  destroy(why?: string): void {
+  destroy(why?: string | Error): void {
     this.#wantsSocket = false;
     this.user = undefined;
-    this.socket.destroy(why === undefined ? undefined : new Error(why));
+    this.socket.destroy(typeof why === "string" ? new Error(why) : why);
   }
 
   /** Limits one step of opening the connection. Returns a function that cancels the timeout. */
@@ -249,7 +250,7 @@ export class EndpointConnection implements RequestCarrier {
       const hasMoved =
         this.#owner.readCount !== readCount || this.#owner.openedCount !== openedCount;
       this.timedOutWhileBusy = awaitsKnownProcess || hasMoved;
-      this.destroy(`${problem} within ${timeoutMs} ms`);
+      this.destroy(new ConnectTimeoutError(`${problem} within ${timeoutMs} ms`));
     });
   }
 

@@ -1,4 +1,5 @@
 import { readOrcaReport } from "../../balancing/core/orca-report.ts";
+import { isConnectTimeout } from "../../shared/network/connect-timeout.ts";
 import { classifyConnectError, errorText } from "../../shared/network/error-text.ts";
 import { NOT_SENT_ERROR_TEXT } from "../../shared/network/not-sent.ts";
 import type { ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
@@ -110,6 +111,7 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
   }
 
   connectFailed(error: Error): void {
+    if (this.#phase === "connecting" && isConnectTimeout(error)) this.#listener.connectTimedOut?.();
     this.fail(classifyConnectError(error), errorText(error));
   }
 
@@ -306,7 +308,10 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
     );
     if (next === "wait") this.#awaitConnection();
     else if (next === "pool-full") this.foundNoRoom();
-    else this.fail(next, `no connection within ${limits.connectTimeoutMs} ms`);
+    else {
+      this.#listener.connectTimedOut?.();
+      this.fail(next, `no connection within ${limits.connectTimeoutMs} ms`);
+    }
   }
 
   /** Handles the response timeout, which is extended while the client is still sending its body. */

@@ -1,5 +1,6 @@
 import type { HeaderChanges } from "../../routing/core/message-changes.ts";
 import { formatAddress } from "../../shared/core/instance.ts";
+import { isConnectTimeout } from "../../shared/network/connect-timeout.ts";
 import { classifyConnectError, errorText } from "../../shared/network/error-text.ts";
 import { decideAfterPoolWait, explainPoolFull } from "../connections/pool-wait.ts";
 import {
@@ -120,7 +121,10 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     );
     if (next === "wait") this.#awaitConnection();
     else if (next === "pool-full") this.foundNoRoom();
-    else this.#end(next, 0, `no connection within ${limits.connectTimeoutMs} ms`);
+    else {
+      this.#listener.connectTimedOut?.();
+      this.#end(next, 0, `no connection within ${limits.connectTimeoutMs} ms`);
+    }
   }
 
   connected(connection: Http2EndpointConnection): void {
@@ -165,6 +169,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   }
 
   connectFailed(error: Error): void {
+    if (this.#phase === "connecting" && isConnectTimeout(error)) this.#listener.connectTimedOut?.();
     this.#end(classifyConnectError(error), 0, errorText(error));
   }
 

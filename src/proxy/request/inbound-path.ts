@@ -56,6 +56,12 @@ export interface InboundPathOptions {
 const IDLE_TIMEOUT_MS = 3_600_000;
 
 /**
+ * How long a request keeps connecting to an application whose listen backlog is full. A direct client on Linux tries for
+ * about as long. A caller that has half-closed may have left, and gets less time.
+ */
+const MAX_CONNECTING_MS = { waiting: 120_000, halfClosed: 15_000 };
+
+/**
  * Above this request rate, responses within `SAME_REPORT_MS` share one load report. Encoding and parsing a report costs
  * a tenth as much as proxying a request, and a new report would be no fresher on arrival.
  */
@@ -251,9 +257,17 @@ export class InboundRequestHandler implements ExchangeHandler {
       request.attemptEnded("pool-full", 0, `${DEFAULT_MAX_IN_FLIGHT} requests are in flight`);
       return;
     }
+    request.sentTo(this.#targets[exchange.traffic]);
+    this.attempt(exchange, admitted, request);
+  }
+
+  attempt(
+    exchange: Exchange,
+    admitted: AdmittedRequest | undefined,
+    request: AttemptListener,
+  ): void {
     const target = this.#targets[exchange.traffic];
     const route = { path: admitted?.target ?? exchange.path, strippedPrefix: "" };
-    request.sentTo(target);
     exchange.attempt(target, this.limits, route, Number.POSITIVE_INFINITY, request);
   }
 
@@ -339,6 +353,7 @@ class InboundRequest implements AttemptListener, OpenRequest {
   readonly #trace: RequestTrace | undefined;
   #respondedAtMs: number | undefined;
   #connection: MeteredConnection | undefined;
+  #hasConnectTimedOut = false;
 
   constructor(
     path: InboundRequestHandler,
@@ -385,11 +400,25 @@ class InboundRequest implements AttemptListener, OpenRequest {
     this.#path.counter.connections.opened(connection);
   }
 
+  connectTimedOut(): void {
+    this.#hasConnectTimedOut = true;
+  }
+
+  /** Tries again after a connect timeout. The application is only busy, because a stopped one refuses connections. */
+  #reconnects(elapsedMs: number): boolean {
+    this.#hasConnectTimedOut = false;
+    const maxMs = MAX_CONNECTING_MS[this.#exchange.seemsAbandoned ? "halfClosed" : "waiting"];
+    if (elapsedMs >= maxMs) return false;
+    this.#path.attempt(this.#exchange, this.#admitted, this);
+    return true;
+  }
+
   attemptEnded(end: AttemptEndReason, status: number, detail: string): void {
     const { served, counter, clock } = this.#path;
     const nowMs = clock.nowMs();
     const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
     const elapsedMs = nowMs - this.#served.startedAtMs;
+    if (this.#hasConnectTimedOut && this.#reconnects(elapsedMs)) return;
     this.#trace?.attemptEnded(end, status, nowMs);
     const outcome = outcomeOfAttempt(end, status, timeoutMs, elapsedMs);
     served.end(this.#served, outcome, nowMs);

@@ -3,6 +3,7 @@ import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { invariant } from "../../shared/core/invariant.ts";
 import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
+import { isConnectTimeout } from "../../shared/network/connect-timeout.ts";
 import { classifyConnectError, errorText } from "../../shared/network/error-text.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import { type ConnectionOwner, EndpointConnection } from "../connections/endpoint-connection.ts";
@@ -199,6 +200,7 @@ export class TcpExchange implements Exchange, ConnectionOwner, QueuedTcpClient {
   closed(connection: EndpointConnection, error: Error | undefined): void {
     if (connection !== this.#connection || this.#relay !== undefined) return;
     if (error instanceof TunnelDenied) this.#listener?.refusedBy?.("access");
+    if (isConnectTimeout(error)) this.#listener?.connectTimedOut?.();
     this.#ended(
       classifyConnectError(error),
       0,

@@ -91,6 +91,7 @@ export class TranslatedAttempt implements StreamAttempt, Http1ExchangeClient {
       headReceived: () => listener.headReceived?.(),
       refusedBy: (cause) => listener.refusedBy?.(cause),
       dropsResponse: (status) => listener.dropsResponse?.(status) === true,
+      connectTimedOut: () => listener.connectTimedOut?.(),
       mustLeaveQueue: () => listener.mustLeaveQueue?.() === true,
       keepsWaiting: () => listener.keepsWaiting?.() !== false,
       attemptEnded: (end, status, detail) => {

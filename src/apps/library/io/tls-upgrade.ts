@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import type { TlsDialer, TlsDialOptions } from "../../../identity/tls/endpoint-tls.ts";
 import { startPeerTimeout } from "../../../shared/core/peer-timeout.ts";
+import { ConnectTimeoutError } from "../../../shared/network/connect-timeout.ts";
 import { systemClock } from "../../../shared/timing/system-clock.ts";
 
 /** Limits the TLS handshake with an unresponsive peer. The request's own timeout is usually shorter. */
@@ -16,7 +17,7 @@ export function upgradeSocketToTls(
   const protocols = dial.tls.kind === "mesh" && dial.tls.isTcp ? [] : [version];
   const secure = dialer.connect({ ...dial, protocols, options: { socket } });
   const cancelTimeout = startPeerTimeout(systemClock, HANDSHAKE_TIMEOUT_MS, () => {
-    secure.destroy(new Error(`no TLS handshake within ${HANDSHAKE_TIMEOUT_MS} ms`));
+    secure.destroy(new ConnectTimeoutError(`no TLS handshake within ${HANDSHAKE_TIMEOUT_MS} ms`));
   });
   return new Promise<Socket>((resolve, reject) => {
     secure.on("error", reject);

@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { channel } from "node:diagnostics_channel";
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import type { Dispatcher } from "undici";
+import type { Dispatcher, Pool } from "undici";
 import {
   REPORT_FORMAT_HEADER,
   REPORT_HEADER,
@@ -23,6 +23,7 @@ import { LazyTimer } from "../../../../proxy/relay/lazy-timer.ts";
 import type { MessageChanges } from "../../../../routing/core/message-changes.ts";
 import type { AttemptTarget } from "../../../../shared/core/attempt-target.ts";
 import { REFUSED_BY_HEADER } from "../../../../shared/core/request-outcome.ts";
+import { isConnectTimeout } from "../../../../shared/network/connect-timeout.ts";
 import {
   ATTEMPT_OVER,
   classifyAttemptError,
@@ -97,6 +98,8 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   /** The pool's key, if the attempt uses an HTTP/1.1 connection. */
   #http1Key: string | undefined;
   #attempt: AttemptHandler | undefined;
+  /** The pool that has taken the current attempt. */
+  #pool: Pool | undefined;
   #isPaused = false;
   #wasSent = false;
   /** The response status passed to the application; 0 until the headers arrive. */
@@ -215,6 +218,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#listener = listener;
     this.#changes = changes;
     this.#controller = undefined;
+    this.#pool = undefined;
     const { headersTimeout, bodyTimeout } = this.#options;
     const allowedMs = headersTimeout ? Math.min(timeoutMs, headersTimeout) : timeoutMs;
     this.#timer.start(allowedMs);
@@ -235,6 +239,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     const sent = http2?.options ?? options;
     this.#context.pools.send(target, limits, http2 !== undefined, (pool) => {
       if (attempt.isDetached) return true;
+      this.#pool = pool;
       if (this.#inContext === undefined) return pool.dispatch(sent, http2 ?? attempt);
       return this.#inContext(() => pool.dispatch(sent, http2 ?? attempt));
     });
@@ -283,7 +288,10 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     if (this.#wasSent && this.#body?.isAwaited === true)
       this.#end("client-slow", 0, "the request's body did not arrive in time");
     else if (this.#wasSent) this.#end("timed-out", 0, "no response in time");
-    else this.#end("pool-full", 0, "no connection was free (pool.maxConnectionsPerEndpoint)");
+    else if (this.#pool?.stats.connected === 0) {
+      this.#listener?.connectTimedOut?.();
+      this.#end("connect-failed", 0, "no connection in time");
+    } else this.#end("pool-full", 0, "no connection was free (pool.maxConnectionsPerEndpoint)");
     controller?.abort(ATTEMPT_OVER);
   }
 
@@ -408,6 +416,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     }
     this.#failure = error;
     const { end, detail } = classifyAttemptError(error, this.#wasSent, this.#status > 0);
+    if (end === "connect-failed" && isConnectTimeout(error)) this.#listener.connectTimedOut?.();
     this.#end(end, this.#status, detail);
     // The response body is truncated, and no other callback reports this to the application.
     if (this.#status > 0)
