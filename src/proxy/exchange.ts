@@ -245,7 +245,10 @@ export interface Exchange {
    */
   limitBody(maxBytes: number): boolean;
 
-  /** Aborts a request whose access was revoked, ending its attempt as `client-gone`. Only inbound traffic needs this. */
+  /**
+   * Aborts the exchange. Its attempt ends, possibly later, as `client-gone` or `responded`. A TCP or upgraded connection
+   * gets the close reason `mesh`. The library aborts only upgraded connections.
+   */
   revoke?(message: string): void;
   /** Ends the exchange with a response that appears to come from the service. A TCP connection is rejected instead. */
   respond(response: DirectResponse): void;

@@ -100,6 +100,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   #attempt: AttemptHandler | undefined;
   /** The pool that has taken the current attempt. */
   #pool: Pool | undefined;
+  #upgraded: SocketMeter | undefined;
   #isPaused = false;
   #wasSent = false;
   /** The response status passed to the application; 0 until the headers arrive. */
@@ -248,6 +249,10 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   reject(_status: number, reason: ReasonFlag, message: string): void {
     this.#body?.discard();
     this.#fail(rejectionToMeshError(reason, message, this.#failure));
+  }
+
+  revoke(message: string): void {
+    this.#upgraded?.cut(message);
   }
 
   respond(response: DirectResponse): void {
@@ -399,7 +404,10 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     appendParsedHeader(headers, this.#added);
     this.#isOver = true;
     this.#listener.headReceived?.();
-    if (socket instanceof Socket) this.#listener.connectionOpened?.(new SocketMeter(socket));
+    if (socket instanceof Socket) {
+      this.#upgraded = new SocketMeter(socket);
+      this.#listener.connectionOpened?.(this.#upgraded);
+    }
     socket.once("close", () => this.#end("responded", status, ""));
     this.#handler.onRequestUpgrade?.(this, status, headers, socket);
   }

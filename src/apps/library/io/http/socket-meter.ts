@@ -14,8 +14,15 @@ export class SocketMeter implements MeteredConnection {
     // The bytes that followed the response head are still in the socket's buffer.
     this.#responseBytes = socket.bytesRead - socket.readableLength;
     socket.prependOnceListener("end", () => {
-      this.#firstEnd = socket.writableEnded ? "client" : "instance";
+      this.#firstEnd ??= socket.writableEnded ? "client" : "instance";
     });
+  }
+
+  /** Closes the connection on behalf of the mesh. */
+  cut(why: string): void {
+    this.#firstEnd ??= "mesh";
+    // The application may have no error listener on an upgraded socket.
+    this.#socket.on("error", () => undefined).destroy(new Error(why));
   }
 
   get sentBytes(): number {
