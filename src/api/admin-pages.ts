@@ -73,6 +73,8 @@ export interface AdminPages {
       readonly matches?: readonly MatchSpec[] | undefined;
       /** Empty if the rule responds with a redirect. Each share is from 0 to 1. */
       readonly backends: readonly { readonly name: string; readonly share: number }[];
+      /** The names of the pure fallbacks, in order; absent if there are none. */
+      readonly fallbacks?: readonly string[];
       /** The names of the rule's other fields, such as `timeout` or `mirror`. */
       readonly settings: readonly string[];
     }[];

@@ -19,6 +19,7 @@ import type { ServiceKey } from "../shared/core/names.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { drainVerdict } from "./core/drain-verdict.ts";
 import { PeerDrainPoller } from "./drain-polls.ts";
+import { replacedSince } from "./replacements.ts";
 import { StandInConfirmation, type StandIns } from "./stand-ins.ts";
 
 export interface DrainResult {
@@ -173,7 +174,7 @@ export class DrainWaiter {
     const hasEnded = registry.find(question) === undefined;
     const endedSince = view && hasEnded ? this.#endedSince(question, view.version) : undefined;
     const other =
-      view?.otherSince(instanceId, this.#options.allowedEndpoints(view)) ??
+      (view && replacedSince(view, instanceId, this.#options.allowedEndpoints(view))) ??
       (question.standIn && this.#options.standIns.usedSince(question, question.standIn, agents));
     const pending = pendingAgents({
       registrationId,

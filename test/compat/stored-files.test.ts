@@ -250,12 +250,20 @@ test("the resource file uses format version 3 or 4 only while a Route needs that
   const service = serviceKey("shop", "edge");
   const heads = [];
   const closed = { networks: { allow: [] } };
-  for (const spec of [{ rules: [{}] }, { rules: [closed] }, { guards: [closed] }, { maxBody: 1 }]) {
+  const withFallback = { backends: [{}, { service: "spare", fallback: true }] };
+  for (const spec of [
+    { rules: [{}] },
+    { rules: [closed] },
+    { guards: [closed] },
+    { maxBody: 1 },
+    { ...withFallback, guards: [closed] },
+    withFallback,
+  ]) {
     const route = { key: resourceKey("Route", service), spec: JSON.stringify(spec) };
     await store.write(policyChange(service, undefined, route));
     heads.push(readFolderFiles(folder)["policies"]?.split(" ")[1]);
   }
-  expect(heads).toEqual(["2", "3", "4", "2"]);
+  expect(heads).toEqual(["2", "3", "4", "2", "6", "2"]);
 });
 
 test("a Route with access restrictions, written by commit 44ace9bc, loads completely", () => {

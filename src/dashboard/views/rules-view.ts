@@ -27,7 +27,7 @@ export function RulesSection({ query }: { query: string }) {
 }
 
 function ruleRow(
-  { name, matches, backends, settings }: Page["rules"][number],
+  { name, matches, backends, fallbacks = [], settings }: Page["rules"][number],
   _index: number,
   all: Page["rules"],
 ): Row {
@@ -39,7 +39,11 @@ function ruleRow(
   return [
     name,
     conditions,
-    [...destinations, ...(settings.length === 0 ? [] : [`with ${settings.join(", ")}`])],
+    [
+      ...destinations,
+      ...fallbacks.map((one) => `falls back to ${one}`),
+      ...(settings.length === 0 ? [] : [`with ${settings.join(", ")}`]),
+    ],
   ];
 }
 

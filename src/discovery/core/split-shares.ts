@@ -1,7 +1,8 @@
 import { endpointRank, ORDINARY_RANK } from "../../balancing/core/endpoint-class.ts";
 import { isInSubset } from "../../routing/core/label-subset.ts";
+import { lastResortOf } from "../../routing/core/last-resort.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
-import type { Backend, TrafficSplit } from "../../routing/core/split.ts";
+import { type Backend, fallbackGroups, type TrafficSplit } from "../../routing/core/split.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { withWeight } from "./weighted-endpoint.ts";
 
@@ -43,9 +44,14 @@ export function splitSharesOf(
       ({ service, subset }) =>
         service === rules.service && healthy.some(({ metadata }) => isInSubset(metadata, subset)),
     );
-  let backends = serving(split.backends);
-  if (backends.length === 0 && split.failsWhenEmpty) return new Map();
-  if (backends.length === 0) backends = serving(rules.fallback.split.backends);
+  const lastResort = lastResortOf(rules, split);
+  const groups = (split.failsWhenEmpty ? [split] : [split, lastResort]).flatMap((one) => [
+    one.backends,
+    ...fallbackGroups(one),
+  ]);
+  const backends = groups.map(serving).find(({ length }) => length > 0);
+  if (backends === undefined)
+    return split.failsWhenEmpty ? new Map() : undivided(endpoints, lastResort.rest);
   if (backends.every(({ subset }) => subset === undefined)) return undefined;
   const total = backends.reduce((sum, { weight }) => sum + weight, 0);
   const shares = new Map<Endpoint, SplitShare>();
@@ -74,6 +80,22 @@ export function withRolloutWeights(
     const weight = Math.ceil((10_000 * Math.min(share.weight, TOTAL_WEIGHT)) / TOTAL_WEIGHT);
     return withWeight(endpoint, weight);
   });
+}
+
+/** Gives a backend's endpoints their own weights and priorities, even if all of them are draining. */
+function undivided(
+  endpoints: readonly Endpoint[],
+  { name, subset }: Backend,
+): Map<Endpoint, SplitShare> | undefined {
+  if (subset === undefined) return undefined;
+  const members = endpoints.filter(({ metadata }) => isInSubset(metadata, subset));
+  const priorities = [...new Set(members.map(({ priority }) => priority))].sort((a, b) => a - b);
+  const shareOf = ({ priority, weight }: Endpoint): SplitShare => ({
+    backend: name,
+    priority: priorities.indexOf(priority),
+    weight: Math.max(1, weight),
+  });
+  return new Map(members.map((member) => [member, shareOf(member)]));
 }
 
 function divide(

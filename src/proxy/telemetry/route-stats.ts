@@ -1,4 +1,5 @@
 import type { CompiledRule, ServiceRules } from "../../routing/core/service-rules.ts";
+import { backendsAndFallbacks } from "../../routing/core/split.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { RouteTraffic } from "../../telemetry/core/traffic-report.ts";
 
@@ -71,5 +72,7 @@ export class RouteStats {
 function has(rule: CompiledRule | undefined, backend: string): boolean {
   if (rule?.spec.redirect !== undefined) return backend === REDIRECT_BACKEND_NAME;
   if (backend === `mirror ${rule?.handling.mirror?.backend.name}`) return true;
-  return rule?.split.backends.some(({ name }) => name === backend) === true;
+  return (
+    rule !== undefined && backendsAndFallbacks(rule.split).some(({ name }) => name === backend)
+  );
 }

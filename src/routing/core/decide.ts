@@ -1,7 +1,5 @@
-import { hash32 } from "../../shared/core/hash.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
-import type { Random } from "../../shared/core/random.ts";
-import { failoverSubset } from "./failover-subset.ts";
+import { type BackendFacts, backendOf, type Forwarding } from "./backend-choice.ts";
 import {
   checkEntry,
   type EntryCheck,
@@ -9,7 +7,6 @@ import {
   guardsAfterRewrites,
   refusalOf,
 } from "./guard-checks.ts";
-import type { LabelSubset } from "./label-subset.ts";
 import { combineMessageChanges, type MessageChanges, redirectLocation } from "./message-changes.ts";
 import type { RouteRequest } from "./request-match.ts";
 import type { RedirectSpec } from "./route-spec.ts";
@@ -20,19 +17,12 @@ import {
   type RequestHandling,
   type ServiceRules,
 } from "./service-rules.ts";
-import { type Backend, chooseBackend, type TrafficSplit } from "./split.ts";
+import type { Backend, TrafficSplit } from "./split.ts";
 import { drawVisitorKey, visitorCookie } from "./visitor-key.ts";
 
-export interface RoutingContext<Request> extends RuleChoiceContext<Request> {
-  readonly random: Random;
+export interface RoutingContext<Request> extends RuleChoiceContext<Request>, BackendFacts {
   /** @returns `undefined` for a service without rules */
   rulesOf(service: ServiceKey): ServiceRules | undefined;
-  /** Whether a backend has a healthy instance. */
-  canServe(backend: Backend): boolean;
-  /** Whether requests to a backend wait for the replacement of its last instance. Default: they do not. */
-  isHolding?(backend: Backend): boolean;
-  /** Whether another region has a usable instance of the service in this subset. Default: none has. */
-  canFailOver?(service: ServiceKey, subset: LabelSubset | undefined): boolean;
   /**
    * @param field `header:NAME` or `cookie:NAME`, as in `sticky`
    * @returns `""` if the request lacks the field
@@ -59,6 +49,12 @@ export interface RoutingDecision extends RoutedTarget {
   readonly earlier: RoutingDecision | undefined;
 }
 
+/** How often a request may be forwarded to another service. */
+const MAX_HOPS = 2;
+
+/** After the last hop, nothing would apply the guards and the traffic split of a further service. */
+const NO_FORWARDING: Forwarding = { isForbidden: true };
+
 /**
  * Routes a request by a service's rules. If the backend is another service, that service's rules apply too, but only
  * for one hop, so that rules cannot loop. If the backend is a subset of another service, only its rollout applies.
@@ -71,19 +67,28 @@ export function decideRoute<Request extends RouteRequest>(
   target: RoutedTarget | undefined,
   facts: RoutingContext<Request>,
 ): RoutingDecision {
-  let decision = decideOne(rules, request, target, facts, undefined);
-  for (let hop = 1; hop <= 2 && decision.redirect === undefined; hop++) {
+  let decision = decideOne(rules, request, target, facts, undefined, 0);
+  for (let hop = 1; hop <= MAX_HOPS && decision.redirect === undefined; hop++) {
     const { subset } = decision.backend;
     const theirs = rulesOfOtherService(decision, facts);
-    if (theirs?.isGuarded === true && (subset !== undefined || hop === 2)) {
+    if (target && theirs?.isGuarded === true && (subset !== undefined || hop === MAX_HOPS)) {
       decision = withEntryCheck(decision, checkEntry(theirs, request, decision, facts));
       if (decision.backend.status !== undefined) break;
     }
     const next = subset === undefined ? theirs : theirs?.within(subset);
     if (next === undefined) break;
-    decision = decideOne(next, request, hop === 1 ? decision : undefined, facts, decision);
+    decision = decideOne(next, request, targetAt(hop, target, decision), facts, decision, hop);
   }
   return decision;
+}
+
+/** A destination's rules apply only at the first hop, and never to a TCP connection. */
+function targetAt(
+  hop: number,
+  original: RoutedTarget | undefined,
+  forwarded: RoutedTarget,
+): RoutedTarget | undefined {
+  return original !== undefined && hop === 1 ? forwarded : undefined;
 }
 
 function rulesOfOtherService<Request>(
@@ -101,7 +106,12 @@ export function mirrorBackend<Request extends RouteRequest>(
 ): Backend {
   const rules = facts.rulesOf(mirror.service)?.within(mirror.subset);
   if (rules === undefined) return mirror;
-  return backendOf(rules, rules.fallback, stickyKeyOf(rules.fallback.split, request, facts), facts);
+  return backendOf(
+    rules,
+    rules.fallback.split,
+    stickyKeyOf(rules.fallback.split, request, facts),
+    facts,
+  );
 }
 
 /** Returns the sticky key by which a split chooses the request's backend; `""` if the choice is random. */
@@ -124,6 +134,7 @@ function decideOne<Request extends RouteRequest>(
   target: RoutedTarget | undefined,
   facts: RoutingContext<Request>,
   earlier: RoutingDecision | undefined,
+  hop: number,
 ): RoutingDecision {
   const choice = target && chooseRule(rules, request, target, facts);
   const rule = choice?.match?.target ?? rules.fallback;
@@ -155,7 +166,8 @@ function decideOne<Request extends RouteRequest>(
     const changes = combineMessageChanges(handling.changes, visitorCookie(visitorField, key));
     handling = { ...handling, changes };
   }
-  const backend = refusal ?? backendOf(rules, rule, key, facts);
+  const forwarding = forwardingOf(rules, rule, request, target, path, facts, hop);
+  const backend = refusal ?? backendOf(rules, rule.split, key, facts, forwarding);
   const port = backend.port ?? (backend.service === rules.service ? earlier?.port : undefined);
   return {
     path: redirect === undefined ? path : given.path,
@@ -196,38 +208,27 @@ function redirectOf(
   return { status: spec.status ?? 302, location };
 }
 
-function backendOf<Request>(
-  rules: ServiceRules,
+/** Before a fallback is used, judges another service by its own Route, which may need no instances, or exclude those that are left. */
+function forwardingOf<Request extends RouteRequest>(
+  { service }: ServiceRules,
   { split }: CompiledRule,
-  stickyKey: string,
+  request: Request,
+  target: RoutedTarget | undefined,
+  path: string,
   facts: RoutingContext<Request>,
-): Backend {
-  const { backends, failsWhenEmpty } = split;
-  const { random } = facts;
-  const key = stickyKey === "" ? undefined : hash32(stickyKey);
-  const first = chooseBackend(backends, key, random) ?? backends[0];
-  if (first.status !== undefined || facts.canServe(first)) return first;
-  const isEligible = (one: Backend): boolean =>
-    (!failsWhenEmpty || one.origin === first.origin) && facts.canServe(one);
-  const other = chooseBackend(backends, key, random, isEligible);
-  if (other !== undefined) return other;
-  const { fallback, whole, service } = rules;
-  const last =
-    first.service === service && !failsWhenEmpty
-      ? (chooseBackend(fallback.split.backends, key, random, isEligible) ?? whole)
-      : first;
-  if (facts.canServe(last)) return last;
-  const canFailOver = (one: Backend): boolean =>
-    one.status === undefined &&
-    (!failsWhenEmpty || one.origin === first.origin) &&
-    facts.canFailOver?.(one.service, failoverSubset(rules, split, one)) === true;
-  const foreign = chooseBackend(backends, key, random, canFailOver);
-  if (foreign !== undefined || canFailOver(last)) return foreign ?? last;
-  // A backend that is restarting is a better choice than one that is down.
-  const isHolding = (one: Backend): boolean =>
-    (!failsWhenEmpty || one.origin === first.origin) && facts.isHolding?.(one) === true;
-  if (!backends.some(isHolding) || isHolding(last)) return last;
-  return chooseBackend(backends, key, random, isHolding) ?? last;
+  hop: number,
+): Forwarding | undefined {
+  if (hop === MAX_HOPS) return NO_FORWARDING;
+  if (split.fallbacks.length === 0) return undefined;
+  const next = target && targetAt(hop + 1, target, { ...target, path });
+  const canServe = (one: Backend): boolean => {
+    const theirs = one.service === service || one.subset ? undefined : facts.rulesOf(one.service);
+    if (theirs === undefined) return facts.canServe(one);
+    const { backend, redirect } = decideOne(theirs, request, next, facts, undefined, hop + 1);
+    if ((redirect ?? backend.status) !== undefined) return true;
+    return facts.canServe(backend) || facts.isLoading?.(backend) === true;
+  };
+  return { canServe };
 }
 
 /** Merges the handling of two rules. The second rule wins, because it is closer to the instances. */

@@ -1,4 +1,5 @@
 import type { LabelSubset } from "./label-subset.ts";
+import { lastResortOf } from "./last-resort.ts";
 import type { ServiceRules } from "./service-rules.ts";
 import type { Backend, TrafficSplit } from "./split.ts";
 
@@ -7,7 +8,8 @@ const subsets = new WeakMap<Backend, LabelSubset>();
 
 /**
  * Returns the instances of another region that may replace a backend; `undefined` means all instances. The labels that
- * a rule selects still apply. The local rollout and top-level split do not, because the other region has its own.
+ * a rule selects still apply. The local rollout and top-level split do not, because the other region has its own,
+ * but versions that the Route excludes stay excluded.
  */
 export function failoverSubset(
   rules: ServiceRules,
@@ -15,11 +17,12 @@ export function failoverSubset(
   backend: Backend,
 ): LabelSubset | undefined {
   if (backend.service === rules.service && split === rules.fallback.split && !split.failsWhenEmpty)
-    return rules.whole.subset;
+    return lastResortOf(rules, split).rest.subset;
   const { routeLabels: labels } = backend;
   if (labels === undefined) return backend.subset;
-  if (Object.keys(labels).length === 0) return undefined;
-  const subset = subsets.get(backend) ?? { labels, without: [] };
+  const except = backend.subset?.except;
+  if (Object.keys(labels).length === 0 && except === undefined) return undefined;
+  const subset = subsets.get(backend) ?? { labels, without: [], except };
   subsets.set(backend, subset);
   return subset;
 }

@@ -18,7 +18,7 @@ import type {
   RequestHandling,
   ServiceRules,
 } from "./service-rules.ts";
-import { type Backend, statusBackend } from "./split.ts";
+import { type Backend, backendsAndFallbacks, statusBackend } from "./split.ts";
 
 /** A request as the Routes of other services have changed it. */
 interface ForwardedTarget extends RoutedTarget {
@@ -87,7 +87,9 @@ export function guardsAfterRewrites(
   // A path that is rewritten for another service names a page of that service, which this Route's guards do not describe.
   const isRewritten =
     rule?.spec.rewrite !== undefined &&
-    rule.split.backends.some((one) => one.service === service && one.status === undefined);
+    backendsAndFallbacks(rule.split).some(
+      (one) => one.service === service && one.status === undefined,
+    );
   if (host === undefined && !isRewritten) return found;
   const arriving = locationOf(request, host, path);
   const leaving = isRewritten && locationOf(request, rule.spec.rewrite?.host ?? host, choice.path);

@@ -5,6 +5,10 @@ import type { Labels } from "./route-spec.ts";
 export interface LabelSubset {
   readonly labels: Labels;
   readonly without: readonly Labels[];
+  /** Further instances that are left out. */
+  readonly except?: readonly LabelSubset[] | undefined;
+  /** Whether draining instances serve while the subset has no others. Their drains then wait for a replacement in it. */
+  readonly keepsDraining?: boolean;
 }
 
 export function hasLabels(metadata: Metadata, labels: Labels): boolean {
@@ -14,7 +18,8 @@ export function hasLabels(metadata: Metadata, labels: Labels): boolean {
 /** @param subset `undefined` for all instances */
 export function isInSubset(metadata: Metadata, subset: LabelSubset | undefined): boolean {
   if (subset === undefined) return true;
-  const { labels, without } = subset;
+  const { labels, without, except } = subset;
+  if (except?.some((other) => isInSubset(metadata, other))) return false;
   return hasLabels(metadata, labels) && !without.some((other) => hasLabels(metadata, other));
 }
 
@@ -28,4 +33,9 @@ export function labelsText(labels: Labels): string {
 
 export function haveCommonKey(a: Labels, b: Labels): boolean {
   return Object.keys(a).some((key) => Object.hasOwn(b, key));
+}
+
+/** Whether every instance that `labels` selects is also selected by `wider`. */
+export function includesLabels(labels: Labels, wider: Labels): boolean {
+  return Object.entries(wider).every(([key, value]) => labels[key] === value);
 }

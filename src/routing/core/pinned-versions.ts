@@ -11,7 +11,8 @@ export function explainRolloutOverride(
   { backends = [] }: RouteSpec,
   { to }: Pick<RolloutTraffic, "to">,
 ): string | undefined {
-  if (!backends.some(({ subset = {} }) => haveCommonKey(subset, to))) return undefined;
+  if (!backends.some(({ subset = {}, fallback }) => !fallback && haveCommonKey(subset, to)))
+    return undefined;
   return `the backends of the Route of ${service} choose by this label, in place of the rollout to ${labelsText(to)}; remove them first`;
 }
 

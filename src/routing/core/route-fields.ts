@@ -66,7 +66,7 @@ export function mandatoryFiltersOf(spec: RuleSpec): FilterField[] {
 }
 
 const XDS_BACKENDS = {
-  but: "ignores `port`, and the rules of a destination service (its top-level `backends` and rollout apply)",
+  but: "ignores `port`, fallbacks between services, and the rules of a destination service (its top-level `backends` and rollout apply)",
 };
 const XDS_WHEN_EMPTY = {
   but: "requests fail only if all backends are empty, or if the empty backend is another service",

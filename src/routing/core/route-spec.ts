@@ -7,6 +7,8 @@ export const ROUTE_KIND = "Route";
 export const FILTERED_ROUTE_KIND = "FilteredRoute";
 /** The resource kind of a Route that needs `route-guards`. The two kinds above then serve older releases. */
 export const GUARDED_ROUTE_KIND = "GuardedRoute";
+/** The resource kind of a Route with fallbacks. The three kinds above then hold it without them. */
+export const FALLBACK_ROUTE_KIND = "FallbackRoute";
 export const ROLLOUT_KIND = "Rollout";
 
 /** The name of the implicit rule for requests that match no other rule. */
@@ -46,6 +48,8 @@ export interface BackendSpec {
   readonly status?: number | undefined;
   /** The backend's relative weight. Default: 1. */
   readonly weight?: number | undefined;
+  /** If true, the backend has no share, and gets only requests that the other backends cannot serve. */
+  readonly fallback?: boolean | undefined;
 }
 
 export interface SplitSpec {
@@ -87,7 +91,7 @@ export interface FaultSpec {
   readonly abort?: { readonly status: number; readonly percent?: number | undefined } | undefined;
 }
 
-export interface MirrorSpec extends Omit<BackendSpec, "weight" | "status"> {
+export interface MirrorSpec extends Omit<BackendSpec, "weight" | "status" | "fallback"> {
   readonly percent?: number | undefined;
 }
 
@@ -126,7 +130,7 @@ export interface ErrorPageSpec {
   readonly contentType?: string | undefined;
 }
 
-/** A service's Route document. Its top-level `backends` are subsets of the service, and are the default for all rules. */
+/** A service's Route document. Its top-level `backends` are subsets of the service or fallbacks, and are the default for all rules. */
 export interface RouteSpec extends SplitSpec, CommonFilters {
   /** Header changes for all rules, applied before each rule's own changes. */
   readonly requestHeaders?: HeaderSpec | undefined;

@@ -3,7 +3,7 @@ import { compileErrorPages, type ErrorPageLookup } from "./error-pages.ts";
 import type { InjectedFault } from "./fault.ts";
 import type { FilterField, FilterSpecs } from "./filter-spec.ts";
 import { commonRequestHeaders, hasGuards } from "./guarded-route.ts";
-import type { LabelSubset } from "./label-subset.ts";
+import { type LabelSubset, labelsText } from "./label-subset.ts";
 import { compileGuardScope, type GuardScope } from "./locations.ts";
 import { MatchIndex } from "./match-index.ts";
 import {
@@ -13,6 +13,7 @@ import {
   type MessageChanges,
 } from "./message-changes.ts";
 import { compileMatch } from "./request-match.ts";
+import { weightedSpecs } from "./route-fallbacks.ts";
 import { FILTER_FIELDS, mandatoryFiltersOf } from "./route-fields.ts";
 import {
   DEFAULT_RULE,
@@ -29,7 +30,13 @@ import {
   type SplitSpec,
 } from "./route-spec.ts";
 import { normalizeMatch, toLenientMatch } from "./rule-path.ts";
-import { type Backend, BackendBuilder, resolveServiceKey, type TrafficSplit } from "./split.ts";
+import {
+  type Backend,
+  BackendBuilder,
+  backendsAndFallbacks,
+  resolveServiceKey,
+  type TrafficSplit,
+} from "./split.ts";
 import { visitorCookieField } from "./visitor-key.ts";
 
 export interface AppliedFilter<Field extends FilterField = FilterField> {
@@ -98,8 +105,10 @@ export interface ServiceRules {
   readonly ownHeaders: HeaderList | undefined;
   /** The rule for TCP connections, and for requests that match no other rule. */
   readonly fallback: CompiledRule;
-  /** The whole service as a backend: the last resort when all of a request's backends are empty. */
+  /** The whole service as a backend. `lastResortOf` narrows it for a rule. */
   readonly whole: Backend;
+  /** The subsets of the service that have the weight 0 or receive mirrored requests anywhere in the Route. */
+  readonly withheld: readonly Labels[];
   /** The other services that receive routed or mirrored requests. */
   readonly others: readonly ServiceKey[];
   /** The services in `others`, plus the external authorization services. */
@@ -128,14 +137,23 @@ export function compileRules(
     const key = JSON.stringify([given, sticky, whenEmpty]);
     const known = splits.get(key);
     if (known !== undefined) return known;
+    const specs = spec.backends ?? route.backends ?? given;
     // Build the Route's top-level backends directly, so that each keeps its own `origin` and can fail separately.
-    const [first = whole, ...more] =
-      spec.backends === undefined
-        ? builder.build(route.backends ?? given)
-        : builder.build(given, route.backends);
+    const [first = whole, ...more] = builder.build(
+      weightedSpecs(specs),
+      spec.backends && route.backends,
+    );
     const backends = [first, ...more] as const;
     const visitorField = more.length > 0 ? visitorCookieField(sticky, service) : undefined;
-    const split = { name, backends, sticky, visitorField, failsWhenEmpty: whenEmpty === "fail" };
+    const split = {
+      name,
+      backends,
+      fallbacks: builder.fallbacks(specs, route.backends),
+      weightless: builder.ownSubsets(specs.filter(({ weight }) => weight === 0)),
+      sticky,
+      visitorField,
+      failsWhenEmpty: whenEmpty === "fail",
+    };
     splits.set(key, split);
     return split;
   };
@@ -165,8 +183,9 @@ export function compileRules(
     rules,
     fallback,
     whole,
+    withheld: withheldSubsets([fallback, ...rules], builder),
     ...indexesOf(service, rules, readers),
-    ...servicesOf(service, rules, route),
+    ...servicesOf(service, [fallback, ...rules], route),
     guards: (route.guards ?? []).map((spec, i) =>
       guardOf(guardName(spec, i), spec, service, readers),
     ),
@@ -178,6 +197,14 @@ export function compileRules(
     ownHeaders: common.response?.added,
     within: narrowing(service, route, rollout, readers),
   };
+}
+
+function withheldSubsets(rules: readonly CompiledRule[], builder: BackendBuilder): Labels[] {
+  const all = [
+    ...rules.flatMap(({ split }) => split.weightless),
+    ...builder.ownSubsets(rules.flatMap(({ spec }) => spec.mirror ?? [])),
+  ];
+  return [...new Map(all.map((labels) => [labelsText(labels), labels])).values()];
 }
 
 function identityHeaderRemovalOf({ guards, rules }: RouteSpec): MessageChanges | undefined {
@@ -229,7 +256,7 @@ export function mergeFilterLists(
 
 function servicesOf(own: ServiceKey, rules: readonly CompiledRule[], route: RouteSpec) {
   const named = rules.flatMap(({ split, handling }) => [
-    ...split.backends.map(({ service }) => service),
+    ...backendsAndFallbacks(split).map(({ service }) => service),
     handling.mirror?.backend.service ?? own,
   ]);
   const asked = [...(route.guards ?? []), ...(route.rules ?? [])].map((spec) =>

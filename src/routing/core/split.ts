@@ -3,6 +3,7 @@ import type { Metadata } from "../../shared/core/instance.ts";
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
 import { hasLabels, haveCommonKey, type LabelSubset, labelsText } from "./label-subset.ts";
+import { weightedSpecs } from "./route-fallbacks.ts";
 import type { BackendSpec, Labels, RolloutTraffic } from "./route-spec.ts";
 
 /** Instances that get a share of a rule's requests. */
@@ -26,16 +27,24 @@ export interface Backend {
   readonly seed: number;
   /** The labels that the Route selects, if a rollout narrows them further. */
   readonly routeLabels?: Labels;
+  /** Marks the half of a Route's backend that a rollout gives to the new version. */
+  readonly isNewVersion?: true;
+  /** Marks a pure fallback. Its weight counts only among fallbacks of the same origin. */
+  readonly isFallback?: true;
 }
 
 export interface TrafficSplit {
   /** The name of the first rule that uses this split. */
   readonly name: string;
   readonly backends: readonly [Backend, ...Backend[]];
+  /** The backends for requests that `backends` cannot serve, in order of preference. */
+  readonly fallbacks: readonly Backend[];
+  /** The subsets of the Route's own service to which this split gives the weight 0. */
+  readonly weightless: readonly Labels[];
   readonly sticky: string | undefined;
   /** The cookie in which the mesh stores a sticky key for new visitors. It takes precedence over `sticky`. */
   readonly visitorField: string | undefined;
-  /** Whether requests for a backend without healthy instances fail instead of going to other backends. */
+  /** Whether requests for a backend without healthy instances fail instead of going to other weighted backends. */
   readonly failsWhenEmpty: boolean;
 }
 
@@ -66,8 +75,9 @@ export class BackendBuilder {
     this.#rollout = rollout;
   }
 
-  /** @param whole the backends to use for a spec that names this service without a subset */
-  build(specs: readonly BackendSpec[], whole: readonly BackendSpec[] = [{}]): Backend[] {
+  /** @param top the backends to use for a spec that names this service without a subset */
+  build(specs: readonly BackendSpec[], top: readonly BackendSpec[] = [{}]): Backend[] {
+    const whole = weightedSpecs(top);
     const wholeWeight = whole.reduce((sum, { weight = 1 }) => sum + weight, 0);
     const partsOf = (spec: BackendSpec, origin: number): Backend[] => {
       const { subset, status, weight = 1 } = spec;
@@ -82,6 +92,28 @@ export class BackendBuilder {
     return specs
       .flatMap((spec, origin) => partsOf(spec, origin).map((part) => atPort(part, spec.port)))
       .filter(({ weight }) => weight > 0);
+  }
+
+  /** Builds the fallbacks in `specs`. A spec that stands for the top-level backends adds their fallbacks. */
+  fallbacks(specs: readonly BackendSpec[], top: readonly BackendSpec[] = [{}]): Backend[] {
+    const heir = specs.find((one) => this.#isOwn(one) && !one.subset && one.weight !== 0);
+    const inherited =
+      heir === undefined || specs === top
+        ? []
+        : top.map((one) => (this.#isOwn(one) ? { ...one, port: one.port ?? heir.port } : one));
+    const all = [...specs, ...inherited].filter(({ fallback }) => fallback);
+    return this.build(all, top).map((one) => ({ ...one, isFallback: true }));
+  }
+
+  /** Returns the subsets of the Route's own service that the specs select. */
+  ownSubsets(specs: readonly BackendSpec[]): Labels[] {
+    return specs
+      .filter((one) => this.#isOwn(one))
+      .flatMap(({ subset }) => (subset ? [subset] : []));
+  }
+
+  #isOwn({ service, status }: BackendSpec): boolean {
+    return status === undefined && resolveServiceKey(service, this.#own) === this.#own;
   }
 
   /** Builds a backend without applying the rollout. */
@@ -104,7 +136,10 @@ export class BackendBuilder {
     const oldWeight = (weight * (100 - percent)) / 100;
     return [
       this.#backend(this.#own, labels, oldWeight, origin, [...without, to]),
-      this.#backend(this.#own, { ...labels, ...to }, (weight * percent) / 100, origin),
+      {
+        ...this.#backend(this.#own, { ...labels, ...to }, (weight * percent) / 100, origin),
+        isNewVersion: true,
+      },
     ];
   }
 
@@ -132,7 +167,17 @@ export function isSelectedByRoute({ routeLabels }: Backend, metadata: Metadata):
   return routeLabels !== undefined && hasLabels(metadata, routeLabels);
 }
 
-function atPort(backend: Backend, port: string | undefined): Backend {
+/** Groups the parts of each fallback, in order of preference. */
+export function fallbackGroups({ fallbacks }: Pick<TrafficSplit, "fallbacks">): Backend[][] {
+  const origins = new Set(fallbacks.map(({ origin }) => origin));
+  return [...origins].map((origin) => fallbacks.filter((one) => one.origin === origin));
+}
+
+export function backendsAndFallbacks({ backends, fallbacks }: TrafficSplit): readonly Backend[] {
+  return fallbacks.length === 0 ? backends : [...backends, ...fallbacks];
+}
+
+export function atPort(backend: Backend, port: string | undefined): Backend {
   if (port === undefined) return backend;
   const name = `${backend.name} port ${port}`;
   return { ...backend, port, name, seed: mix32(backend.seed ^ hash32(port)) };

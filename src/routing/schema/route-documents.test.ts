@@ -346,6 +346,7 @@ test.each([
   [{ requestHeaders: { remove: ["Content-Length"] } }, "no rule may change"],
   [{ requestHeaders: { set: { "x-weir-caller": "a" } } }, "no rule may change"],
   [{ backends: [{ status: 500, service: "a" }] }, "no service, subset or port"],
+  [{ backends: [{}, { status: 503, fallback: true }] }, "cannot be a fallback"],
   [{ rewrite: { path: "/a b" } }, "no query, space"],
   [{ matches: [{ path: { exact: "/a" } }], rewrite: { prefix: "/" } }, "by prefix"],
   [{ redirect: { path: "/a" }, timeout: "1s" }, "has no effect"],

@@ -3,6 +3,7 @@ import { errorMessage } from "../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { DeliveredResource } from "../../shared/core/resource.ts";
 import {
+  FALLBACK_ROUTE_KIND,
   FILTERED_ROUTE_KIND,
   GUARDED_ROUTE_KIND,
   ROLLOUT_KIND,
@@ -19,7 +20,13 @@ const rolloutTraffic = z.object({
   changedAtMs: z.number().optional(),
 });
 
-const ROUTING_KINDS = [ROUTE_KIND, FILTERED_ROUTE_KIND, GUARDED_ROUTE_KIND, ROLLOUT_KIND];
+const ROUTING_KINDS = [
+  ROUTE_KIND,
+  FILTERED_ROUTE_KIND,
+  GUARDED_ROUTE_KIND,
+  FALLBACK_ROUTE_KIND,
+  ROLLOUT_KIND,
+];
 
 export function routingResources(all: readonly DeliveredResource[] = []): DeliveredResource[] {
   return all.filter(({ kind }) => ROUTING_KINDS.includes(kind));
@@ -55,7 +62,10 @@ export function readRules(
   };
   try {
     // Use the richest form of the Route that this release can parse. In simpler forms, unsupported rules fail closed.
-    const whole = ifReadable(GUARDED_ROUTE_KIND) ?? ifReadable(FILTERED_ROUTE_KIND);
+    const whole =
+      ifReadable(FALLBACK_ROUTE_KIND) ??
+      ifReadable(GUARDED_ROUTE_KIND) ??
+      ifReadable(FILTERED_ROUTE_KIND);
     const route = whole ?? specOf(ROUTE_KIND, routeSchema);
     const rollout = specOf(ROLLOUT_KIND, rolloutTraffic);
     if (route === undefined && rollout === undefined) return undefined;

@@ -5,8 +5,10 @@ import { serviceField, wholeNumberField } from "../../shared/config/word-fields.
 import { formatExactDuration } from "../../shared/core/duration-text.ts";
 import { checkMetadata } from "../../shared/core/validate-metadata.ts";
 import { findForeignRegexSyntax } from "../core/foreign-syntax.ts";
+import { weightedSpecs } from "../core/route-fallbacks.ts";
 import { FILTER_FIELDS, mandatoryFiltersOf } from "../core/route-fields.ts";
 import {
+  type BackendSpec,
   DEFAULT_RULE,
   guardName,
   type RouteSpec,
@@ -135,27 +137,70 @@ export const matchesField = z
   .array(match)
   .min(1, { error: "is empty; leave it out to match every request" });
 
-const ownBackend = z.strictObject({
-  subset: labelsField,
-  weight: wholeNumberField(0, 1_000_000).optional(),
-});
+const instanceBackend = z
+  .strictObject({
+    subset: labelsField,
+    weight: wholeNumberField(0, 1_000_000),
+    service: serviceField,
+    port: portNameField,
+    fallback: z.boolean().meta({
+      description:
+        "If true, the backend receives only requests that the other backends cannot serve.",
+    }),
+  })
+  .partial();
 
 const status = wholeNumberField(400, 599);
 
-const backend = ownBackend
-  .extend({ service: serviceField, port: portNameField, status })
-  .partial()
+const backend = instanceBackend
+  .extend({ status: status.optional() })
   .refine((one) => one.status === undefined || !(one.service ?? one.subset ?? one.port), {
     error: "responds with its status, so it can have no service, subset or port",
   });
 
-function backends<Backend extends z.ZodType<{ weight?: number | undefined }>>(one: Backend) {
+function backends<Backend extends z.ZodType<BackendSpec>>(one: Backend) {
   return z
     .array(one)
     .max(MAX_BACKENDS, { error: `has more than the limit of ${MAX_BACKENDS} backends` })
-    .refine((all) => all.some(({ weight }) => weight !== 0), {
-      error: "needs a backend with a weight above 0",
-    });
+    .superRefine(checkShares);
+}
+
+function checkShares(all: readonly BackendSpec[], context: z.RefinementCtx): void {
+  const weighted = weightedSpecs(all);
+  if (weighted.length === 0 && all.length > 0)
+    context.addIssue("has only fallbacks; add the backend that normally gets the requests");
+  else if (weighted.every(({ weight }) => weight === 0))
+    context.addIssue("needs a backend with a weight above 0");
+  for (const [i, one] of all.entries()) {
+    if (one.fallback !== true) continue;
+    const reject = (field: string, message: string): void =>
+      context.addIssue({ code: "custom", path: [i, field], message });
+    if (one.weight !== undefined)
+      reject(
+        "weight",
+        "has no effect in a fallback, because fallbacks are tried in order; remove it",
+      );
+    if (one.status !== undefined)
+      reject("status", "cannot be a fallback; name a service or a subset instead");
+    else if ((one.service ?? one.subset) === undefined)
+      reject("fallback", "needs a service or a subset");
+  }
+}
+
+/** The weighted top-level backends divide the service itself. Beside fallbacks, one of them may stand for all of it. */
+function checkTopLevel(all: readonly BackendSpec[], context: z.RefinementCtx): void {
+  const weightedCount = weightedSpecs(all).length;
+  const hasFallback = weightedCount < all.length;
+  const misplaced = "is allowed only in a fallback, or in the backends of a rule";
+  for (const [i, one] of all.entries()) {
+    if (one.fallback === true) continue;
+    const reject = (field: string, message: string): void =>
+      context.addIssue({ code: "custom", path: [i, field], message });
+    if (one.port !== undefined) reject("port", misplaced);
+    if (one.service !== undefined && !hasFallback) reject("service", misplaced);
+    else if (one.subset === undefined && !(hasFallback && weightedCount === 1))
+      reject("subset", "is required, unless this is the only backend beside fallbacks");
+  }
 }
 
 const whenEmpty = z.enum(["redistribute", "fail"]).meta({
@@ -287,9 +332,9 @@ function checkGuardNames({ rules = [], guards = [] }: RouteSpec, context: z.Refi
 
 export const routeSchema: z.ZodType<RouteSpec> = z
   .strictObject({
-    backends: backends(ownBackend).meta({
+    backends: backends(instanceBackend).superRefine(checkTopLevel).meta({
       description:
-        "Splits the service's traffic between subsets of instances, unless the matching rule has its own backends.",
+        "Splits the service's traffic between subsets of instances, and names its fallbacks, unless the matching rule has its own backends.",
     }),
     sticky: stickyField,
     whenEmpty,

@@ -16,6 +16,7 @@ export const REPLICA_FEATURES = {
     "a Route with filters, headers for all rules or groups in a path, and a limit for each claim",
   "route-guards":
     "a Route with `guards`, `errorPages`, `requiredClaims`, `otherIssuers` or the origin of an app",
+  "route-fallbacks": "a Route with a backend's `fallback`",
   "counted-guards": "the protection of Access, BackendTls and Rights from clients of NATS",
   "automatic-rollouts": "a Policy with `rollout`",
   tap: "tapping the agents of all replicas, and a grant of `tap`",
@@ -37,6 +38,7 @@ export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly Re
  * `route-backends`: reads `managedBy` in a `Route`, and a backend's `port` and `status`.
  * `route-filters`: supports the kind `FilteredRoute`, regex groups in paths, and rate limits per JWT claim.
  * `route-guards`: reads the kind `GuardedRoute`.
+ * `route-fallbacks`: reads the kind `FallbackRoute`.
  * `status`: reads `shares_status` in the welcome and in heartbeats.
  * `tap`, which only `weir agent` and `weir gateway` add: responds to tap requests.
  * `regions`, which only a data plane with a mesh identity adds: calls imports, and fails over to them.
@@ -49,6 +51,7 @@ export const AGENT_CAPABILITIES: readonly string[] = [
   "route-backends",
   "route-filters",
   "route-guards",
+  "route-fallbacks",
   "status",
 ];
 

@@ -251,10 +251,23 @@ test("the first POST reaches a fallback service even after a dozen dead instance
   const mesh = await aRoutedMesh();
   for (let i = 0; i < 12; i++) await mesh.register(`dead-${i}`, await freePort(), {});
   await mesh.instance("spare", "fallback");
-  const backends = [{ weight: 10_000 }, { service: "fallback", weight: 1 }];
+  const backends = [{ service: "orders" }, { service: "fallback", fallback: true }];
   await mesh.route({ rules: [{ backends }] });
   const { listenAddress } = await anAgent(mesh.address, "subscribe: [orders, fallback]");
   expect((await sendRoutedHttp1(listenAddress, "/", { method: "POST", body: "x" })).body).toBe(
     "spare",
   );
+});
+
+test("TCP connections use a top-level fallback only while the service has no instance [full]", async () => {
+  const mesh = await aRoutedMesh();
+  await mesh.instance("spare", "readonly");
+  await mesh.route({ backends: [{ service: "orders" }, { service: "readonly", fallback: true }] });
+  const listen = `127.0.0.1:${await freePort()}`;
+  const tcp = `tcp: [{ listen: "${listen}", service: orders }]`;
+  await anAgent(mesh.address, `subscribe: [orders, readonly]\n${tcp}`);
+  const ask = async () => (await sendRoutedHttp1(listen, "/")).body;
+  expect(await ask()).toBe("spare");
+  await mesh.instance("main");
+  await waitUntil(async () => expect(await ask()).toBe("main"));
 });

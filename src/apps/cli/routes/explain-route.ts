@@ -62,7 +62,11 @@ export function routeExplanationJson({ steps, ...rest }: ExplainRouteResponse): 
 
 const COLUMNS: readonly Column<RouteBackend & { readonly isChosen: boolean }>[] = [
   { title: "BACKEND", text: ({ name }) => name },
-  { title: "SHARE", text: ({ percent }) => `${percent} %`, isNumeric: true },
+  {
+    title: "SHARE",
+    text: ({ percent, fallback }) => (fallback ? "fallback" : `${percent} %`),
+    isNumeric: true,
+  },
   { title: "HEALTHY", text: ({ healthyCount }) => `${healthyCount}`, isNumeric: true },
   { title: "TAKES IT", text: ({ isChosen }) => (isChosen ? "yes" : "") },
 ];

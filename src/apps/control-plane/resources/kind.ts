@@ -1,6 +1,6 @@
 import type { z } from "zod";
 import type { ReplicaCapability } from "../../../shared/core/capabilities.ts";
-import type { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { FieldViolation, MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { DeliveredResource } from "../../../shared/core/resource.ts";
 
@@ -27,6 +27,8 @@ export interface ResourceKind<Spec = unknown> {
   readonly maxCount?: number;
   /** Returns why a resource of this kind cannot have this name. */
   whyInvalidName?(name: { readonly namespace: string; readonly name: string }): string | undefined;
+  /** Returns the mistakes in a spec that depend on its service, which the schema does not know. */
+  violationsFor?(spec: Spec, service: ServiceKey): FieldViolation[];
   /** Completes an applied or restored spec with fields of the stored spec that the control plane has filled in. */
   inherit?(spec: Spec, stored: Spec): Spec;
   /** The capability that all replicas need to store this kind, and agents to apply it. Default: `resources`. */

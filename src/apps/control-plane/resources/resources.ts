@@ -88,7 +88,7 @@ export class Resources {
       const place = one.source || keyOfName(one);
       const kind = this.kindOf(one.kind, `${place}: kind`);
       const key = keyOfName({ ...one, kind: kind.name });
-      const spec = checkSpec(kind, one.spec);
+      const spec = checkSpec(kind, one.spec, serviceOfResource(key));
       const whyInvalid = whyInvalidName(kind, one);
       if (whyInvalid !== undefined) found = addViolation(found, `${place}: name`, whyInvalid);
       if (changes.has(key))

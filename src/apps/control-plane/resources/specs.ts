@@ -5,6 +5,7 @@ import {
   validate,
 } from "../../../shared/config/schema-mistakes.ts";
 import type { FieldViolation } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import { MAX_SPEC_BYTES } from "../../../shared/core/resource.ts";
 import { quoteUntrusted, utf8Length } from "../../../shared/core/text.ts";
 import { MAX_VIOLATIONS } from "../../../shared/core/violations.ts";
@@ -12,7 +13,11 @@ import { canonicalJson, jsonNestingDepth, MAX_SPEC_DEPTH } from "./core/spec-tex
 import type { ResourceKind } from "./kind.ts";
 
 /** @returns the JSON to store, or the violations, whose field paths start with `spec`. */
-export function checkSpec(kind: ResourceKind, json: string): string | FieldViolation[] {
+export function checkSpec(
+  kind: ResourceKind,
+  json: string,
+  service?: ServiceKey,
+): string | FieldViolation[] {
   const refusal = (description: string): FieldViolation[] => [{ field: "spec", description }];
   const tooLarge = refusal(`is larger than the limit of ${MAX_SPEC_BYTES / 1024} KiB`);
   if (utf8Length(json) > MAX_SPEC_BYTES) return tooLarge;
@@ -27,6 +32,8 @@ export function checkSpec(kind: ResourceKind, json: string): string | FieldViola
   const { data, mistakes } = validate(kind.schema, value);
   if (mistakes !== undefined)
     return mistakes.slice(0, MAX_VIOLATIONS).map((mistake) => violationOf(kind, mistake));
+  const violations = (service && kind.violationsFor?.(data, service)) ?? [];
+  if (violations.length > 0) return violations;
   const text = canonicalJson(data);
   return utf8Length(text) > MAX_SPEC_BYTES ? tooLarge : text;
 }

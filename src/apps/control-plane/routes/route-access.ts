@@ -19,7 +19,7 @@ import { withoutQuery } from "../../../routing/core/request-target.ts";
 import { GUARD_FIELDS } from "../../../routing/core/route-fields.ts";
 import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
 import type { AppliedFilter, ServiceRules } from "../../../routing/core/service-rules.ts";
-import { resolveServiceKey } from "../../../routing/core/split.ts";
+import { backendsAndFallbacks, resolveServiceKey } from "../../../routing/core/split.ts";
 import { readRules, routingResources } from "../../../routing/schema/route-documents.ts";
 import { SPEC_VALUE_PARSERS } from "../../../routing/schema/route-schema.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
@@ -86,7 +86,7 @@ export function routeAccess(
     },
     review(caller, service, json) {
       guard.allow(caller, "list", service);
-      const spec = checkSpec(ROUTE, json);
+      const spec = checkSpec(ROUTE, json, service);
       if (typeof spec !== "string") throw invalidArgument(spec);
       const rules = readRules(service, [{ kind: ROUTE_KIND, spec }]);
       if (typeof rules !== "object")
@@ -215,12 +215,15 @@ function stepOf(
 ): RouteStep {
   const { backends: all, failsWhenEmpty } = rule.split;
   const total = all.reduce((sum, { weight }) => sum + weight, 0);
-  const backends = (redirect ? [] : all).map((backend) => ({
+  const backends = (redirect ? [] : backendsAndFallbacks(rule.split)).map((backend) => ({
     name: backend.name,
-    percent: Number(((100 * backend.weight) / total).toPrecision(4)),
+    fallback: backend.isFallback === true,
+    percent: backend.isFallback ? 0 : Number(((100 * backend.weight) / total).toPrecision(4)),
     healthyCount: healthyEndpointCount(backend, endpointsOf(backend.service) ?? []),
   }));
-  const servingCount = backends.filter((one) => failsWhenEmpty || one.healthyCount > 0).length;
+  const servingCount = backends.filter(
+    (one) => !one.fallback && (failsWhenEmpty || one.healthyCount > 0),
+  ).length;
   const isCertain = redirect === undefined && (isSticky || servingCount <= 1);
   const own = rules.guards
     .map(({ name }) => name)

@@ -4,13 +4,16 @@ import {
   withoutFilterFields,
   withoutGuardFields,
 } from "../../../routing/core/guarded-route.ts";
+import { hasFallbackFields, withoutFallbacks } from "../../../routing/core/route-fallbacks.ts";
 import {
+  FALLBACK_ROUTE_KIND,
   FILTERED_ROUTE_KIND,
   GUARDED_ROUTE_KIND,
   ROUTE_KIND,
   type RouteSpec,
 } from "../../../routing/core/route-spec.ts";
 import { referencedGroupNumbers } from "../../../routing/core/rule-path.ts";
+import { resolveServiceKey } from "../../../routing/core/split.ts";
 import { routeSchema } from "../../../routing/schema/route-schema.ts";
 import { headerChangeProblem } from "../../../routing/schema/rule-parts.ts";
 import type { ResourceKind } from "../resources/kind.ts";
@@ -24,6 +27,7 @@ export const ROUTE: ResourceKind<RouteSpec> = {
   capability: "routes",
   capabilityOf(json) {
     const spec: RouteSpec = JSON.parse(json);
+    if (hasFallbackFields(spec)) return "route-fallbacks";
     if (hasGuardFields(spec)) return "route-guards";
     if (hasFilterFields(spec) || usesGroups(spec)) return "route-filters";
     return hasLaterFields(spec) ? "route-backends" : undefined;
@@ -32,18 +36,36 @@ export const ROUTE: ResourceKind<RouteSpec> = {
   // rejects requests to restricted rules.
   deliveredAs(json) {
     const { data } = routeSchema.safeParse(JSON.parse(json));
-    if (data === undefined || !(hasFilterFields(data) || hasGuardFields(data))) return undefined;
-    const plain = { [ROUTE_KIND]: earlierForm(withoutFilterFields(data)) };
-    if (!hasGuardFields(data)) return { ...plain, [FILTERED_ROUTE_KIND]: json };
-    const filtered = earlierForm(withoutGuardFields(data));
-    return { ...plain, [FILTERED_ROUTE_KIND]: filtered, [GUARDED_ROUTE_KIND]: json };
+    if (data === undefined) return undefined;
+    if (!hasFallbackFields(data)) return formsOf(data, json);
+    const earlier = withoutFallbacks(data);
+    return { ...formsOf(earlier, JSON.stringify(earlier)), [FALLBACK_ROUTE_KIND]: json };
   },
-  needsNoInstances: ({ rules = [] }) =>
+  violationsFor: ({ backends = [] }, own) =>
+    backends.flatMap(({ service, fallback }, i) =>
+      fallback || resolveServiceKey(service, own) === own
+        ? []
+        : {
+            field: `spec.backends[${i}].service`,
+            description: `must be ${own}; only a fallback or the backend of a rule can be another service`,
+          },
+    ),
+  needsNoInstances: ({ backends: top = [], rules = [] }) =>
+    top.some(({ fallback, service }) => fallback && service) ||
     rules.some(
       ({ redirect, response, backends }) =>
         redirect ?? response ?? backends?.some((one) => one.service ?? one.status),
     ),
 };
+
+/** Returns the variants of a Route without fallbacks, by kind. */
+function formsOf(route: RouteSpec, json: string): Record<string, string> {
+  if (!(hasFilterFields(route) || hasGuardFields(route))) return { [ROUTE_KIND]: json };
+  const plain = { [ROUTE_KIND]: earlierForm(withoutFilterFields(route)) };
+  if (!hasGuardFields(route)) return { ...plain, [FILTERED_ROUTE_KIND]: json };
+  const filtered = earlierForm(withoutGuardFields(route));
+  return { ...plain, [FILTERED_ROUTE_KIND]: filtered, [GUARDED_ROUTE_KIND]: json };
+}
 
 /**
  * Serializes a Route for an earlier release, dropping protected headers (such as `proxy-user`) from `remove` lists.

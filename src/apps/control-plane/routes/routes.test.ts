@@ -19,6 +19,7 @@ const ORDERS = "default/orders" as ServiceKey;
 const ME = { name: "ann", peer: "" };
 const ANY = { etag: "", isValidateOnly: false, requestId: "", changedBy: "ann" };
 const v = (version: string, weight = 1) => ({ subset: { version }, weight });
+const SPARE = { service: "spare", fallback: true };
 
 function apply(plane: ControlPlane, spec: object, name = "orders") {
   const resource = { kind: "Route", namespace: "default", name, etag: "", source: "" };
@@ -44,6 +45,9 @@ test.each([
   ],
   [{ backends: [v("v3", 90), v("v2", 10)] }, "0 10.0.0.3:80*1000000"],
   [{ backends: [v("v3")] }, "0 10.0.0.1:80*100, 0 10.0.0.2:80*100, 0 10.0.0.3:80*100"],
+  [{ backends: [v("v3"), v("v1", 0)] }, "0 10.0.0.3:80*100"],
+  [{ backends: [v("v2"), { subset: { version: "v1" }, fallback: true }] }, "0 10.0.0.3:80*1000000"],
+  [{ backends: [v("v3"), { subset: { version: "v2" }, fallback: true }] }, "0 10.0.0.3:80*1000000"],
   [{ backends: [v("v3")], whenEmpty: "fail" }, ""],
 ])("an xDS client receives the Route %j as endpoint weights", async (spec, expected) => {
   const { plane } = withOrders("v1", "v1", "v2");
@@ -157,6 +161,9 @@ test("a Route with newer fields is rejected while a replica does not support the
   ).resolves.toHaveLength(1);
   for (const spec of [{ managedBy: "a" }, { rules: [{ backends: [{ port: "web" }] }] }])
     await expect(apply(plane, spec)).rejects.toThrow(/\(route-backends\) waits .*: old$/);
+  await expect(apply(plane, { backends: [{}, SPARE] })).rejects.toThrow(
+    /\(route-fallbacks\) waits .*: old$/,
+  );
   const groups = { matches: [{ path: { regex: "/a(.*)" } }], rewrite: { path: "/$1" } };
   for (const spec of [{ requestId: true }, { rules: [{ response: {} }] }, { rules: [groups] }])
     await expect(apply(plane, spec)).rejects.toThrow(/\(route-filters\) waits .*: old$/);
@@ -307,4 +314,63 @@ test.each([
 ])("the review of a guarded rule for %s warns about letter case: %s", (regex, isWarned) => {
   const rules = [{ matches: [{ path: { regex } }], networks: { allow: [] } }];
   expect(withOrders("v1").warnings({ rules }).join().includes("in lower case")).toBe(isWarned);
+});
+
+test("agents too old for fallbacks receive the Route without them, but with its guards", async () => {
+  const { plane } = withOrders("v1");
+  const guards = [{ networks: { allow: [] } }];
+  const spec = {
+    guards,
+    backends: [{ service: "orders" }, SPARE],
+    rules: [{ backends: [{ ...v("v1"), fallback: false }, SPARE] }],
+  };
+  await apply(plane, spec);
+  const forms = plane.discovery.find(ORDERS)?.resources ?? [];
+  expect(forms.filter((one) => /spare|fallback/.test(one.spec)).map(({ kind }) => kind)).toEqual([
+    "FallbackRoute",
+  ]);
+  expect(forms.slice(2).map((one) => JSON.parse(one.spec))).toEqual([
+    { guards, rules: [{ backends: [v("v1")] }] },
+    spec,
+  ]);
+});
+
+test.each([
+  [[SPARE], "has only fallbacks"],
+  [[v("v1", 0), SPARE], "weight above 0"],
+  [[{}, { ...SPARE, weight: 1 }], "has no effect in a fallback"],
+  [[{}, { fallback: true }], "needs a service or a subset"],
+  [[{ service: "carts" }, SPARE], "must be default/orders"],
+  [[{ service: "carts" }], "only in a fallback"],
+  [[{ port: "web" }, SPARE], "only in a fallback"],
+  [[{}, v("v1"), SPARE], "is required"],
+])("the top-level backends %j are rejected: %s", async (backends, why) => {
+  await expect(apply(withOrders().plane, { backends })).rejects.toThrow(why);
+});
+
+test("a review warns about fallbacks that are empty, get ordinary requests, or are ignored", () => {
+  const { plane, warnings } = withOrders("v1", "v2");
+  new XdsTestClient(plane).ask("route", ORDERS);
+  expect(
+    warnings({ backends: [{}, SPARE, { subset: { version: "v2" }, fallback: true }] }),
+  ).toEqual([
+    expect.stringContaining("ignores, in default: a fallback between services"),
+    expect.stringContaining("default/spare has no healthy instance: it cannot serve as a fallback"),
+    expect.stringContaining("version=v2 in rule default gets ordinary requests too"),
+  ]);
+});
+
+test.each(["v1", "v2"])("an explanation lists the fallback, and chooses %s", async (version) => {
+  const { plane } = withOrders(version, "v2");
+  await apply(plane, { backends: [v("v1"), { subset: { version: "v2" }, fallback: true }] });
+  const asked = { headers: new Map(), caller: "" } as never;
+  expect(plane.access.routes.explain(ME, ORDERS, asked).steps).toMatchObject([
+    {
+      chosen: `version=${version}`,
+      backends: [
+        { percent: 100, fallback: false },
+        { percent: 0, fallback: true },
+      ],
+    },
+  ]);
 });

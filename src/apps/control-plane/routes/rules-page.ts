@@ -26,11 +26,13 @@ export function rulesPage(view: ServiceView | undefined): RulesPage {
 
 function ruleRow({ name, spec, split }: CompiledRule): RulesPage["rules"][number] {
   const backends = spec.redirect === undefined ? split.backends : [];
+  const fallbacks = spec.redirect === undefined ? split.fallbacks.map((one) => one.name) : [];
   const totalWeight = split.backends.reduce((sum, { weight }) => sum + weight, 0);
   return {
     name,
     matches: spec.matches,
     backends: backends.map((one) => ({ name: one.name, share: one.weight / totalWeight })),
+    ...(fallbacks.length > 0 && { fallbacks }),
     settings: Object.keys(spec).filter((key) => !["name", "matches", "backends"].includes(key)),
   };
 }

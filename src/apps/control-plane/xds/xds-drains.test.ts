@@ -247,3 +247,23 @@ test.each([
     expect(listedAfter(2_000)).toEqual(after);
   },
 );
+
+test("a version with the weight 0 does not replace a draining instance", async () => {
+  const backends = [{ subset: { version: "" } }, { subset: { version: "v2" }, weight: 0 }];
+  const route = { kind: "Route", namespace: "default", name: "orders", etag: "", source: "" };
+  const request = { isValidateOnly: false, requestId: "", changedBy: "ann", etag: "" };
+  await plane.resources.apply([{ ...route, spec: JSON.stringify({ backends }) }], request);
+  register(1);
+  registerAs(2, { metadata: new Map([["version", "v2"]]) });
+  const client = new XdsTestClient(plane).ask("endpoints", "default/orders").ack("endpoints");
+  const drain = startDrain();
+  await new Promise(setImmediate);
+  client.ack("endpoints");
+  clock.advance(20_000);
+  await new Promise(setImmediate);
+  expect([client.endpoints, drain.ends]).toEqual(["0 10.0.0.1:8080*100", []]);
+  register(3);
+  client.ack("endpoints");
+  clock.advance(11_000);
+  expect((await drain.result).outcome).toBe("safe");
+});

@@ -55,6 +55,8 @@ export interface RouteBackend {
   percent: number;
   /** The number of healthy instances in the backend. */
   healthyCount: number;
+  /** True if the backend receives only requests that the other backends cannot serve. Its `percent` is then 0. */
+  fallback: boolean;
 }
 
 /** The routing decision for one service. */
@@ -473,7 +475,7 @@ export const ExplainRouteRequest_HeadersEntry: MessageFns<ExplainRouteRequest_He
 };
 
 function createBaseRouteBackend(): RouteBackend {
-  return { name: "", percent: 0, healthyCount: 0 };
+  return { name: "", percent: 0, healthyCount: 0, fallback: false };
 }
 
 export const RouteBackend: MessageFns<RouteBackend> = {
@@ -486,6 +488,9 @@ export const RouteBackend: MessageFns<RouteBackend> = {
     }
     if (message.healthyCount !== 0) {
       writer.uint32(24).uint32(message.healthyCount);
+    }
+    if (message.fallback !== false) {
+      writer.uint32(32).bool(message.fallback);
     }
     return writer;
   },
@@ -525,6 +530,14 @@ export const RouteBackend: MessageFns<RouteBackend> = {
             }
 
             message.healthyCount = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.fallback = reader.bool();
             continue;
           }
         }

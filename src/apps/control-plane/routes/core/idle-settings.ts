@@ -1,4 +1,6 @@
 /** Finds Route settings that are valid but have no effect. They are warnings, because such Routes may be stored. */
+import { includesLabels } from "../../../../routing/core/label-subset.ts";
+import { weightedSpecs } from "../../../../routing/core/route-fallbacks.ts";
 import type { CompiledRule, ServiceRules } from "../../../../routing/core/service-rules.ts";
 
 const SESSION_ADVICE =
@@ -21,11 +23,13 @@ export function idleSettingWarnings(rules: ServiceRules, hasRollout: boolean): s
   return [
     ...(route.sticky === undefined ? [] : stickyWarning("sticky", heirs)),
     ...loneWeightWarnings(route.backends, fallback.name),
+    ...idleFallbacks(fallback),
     ...rules.rules.flatMap((rule) => [
       ...(rule.spec.sticky === undefined
         ? []
         : stickyWarning(`sticky in rule ${rule.name}`, [rule])),
       ...loneWeightWarnings(rule.spec.backends, rule.name),
+      ...(rule.spec.backends === undefined ? [] : idleFallbacks(rule)),
       ...idleRuleFields(rule),
     ]),
   ];
@@ -33,11 +37,27 @@ export function idleSettingWarnings(rules: ServiceRules, hasRollout: boolean): s
 
 /** A weight such as 10 on the only backend is probably meant as a percentage. */
 function loneWeightWarnings(backends: CompiledRule["spec"]["backends"], rule: string): string[] {
-  const weight = backends?.length === 1 ? (backends[0]?.weight ?? 1) : 1;
+  const weighted = weightedSpecs(backends ?? []);
+  const weight = weighted.length === 1 ? (weighted[0]?.weight ?? 1) : 1;
   if (weight === 1 || weight >= 100) return [];
   return [
     `the weight ${weight} in rule ${rule} has no effect, because the only backend gets all requests; add a backend for the remaining requests`,
   ];
+}
+
+function* idleFallbacks({ name, split }: CompiledRule): Generator<string> {
+  // With `whenEmpty: fail`, one backend is a useful fallback for the share of another.
+  if (split.failsWhenEmpty && split.backends.length > 1) return;
+  for (const fallback of split.fallbacks) {
+    const wider = split.backends.find(
+      ({ service, status, subset }) =>
+        service === fallback.service &&
+        status === undefined &&
+        includesLabels(fallback.subset?.labels ?? {}, subset?.labels ?? {}),
+    );
+    if (wider !== undefined)
+      yield `the fallback ${fallback.name} in rule ${name} gets ordinary requests too, because the backend ${wider.name} includes its instances; give that backend a subset without them`;
+  }
 }
 
 function* idleRuleFields({ name, spec, handling }: CompiledRule): Generator<string> {

@@ -2,6 +2,7 @@ import { endpointRank, ORDINARY_RANK } from "../../../../balancing/core/endpoint
 import type { XdsClientKind } from "../../../../discovery/core/xds/client-kind.ts";
 import { findForeignRegexSyntax } from "../../../../routing/core/foreign-syntax.ts";
 import { isInSubset } from "../../../../routing/core/label-subset.ts";
+import { lastResortOf } from "../../../../routing/core/last-resort.ts";
 import type { CompiledMatch } from "../../../../routing/core/request-match.ts";
 import {
   countCaptureGroups,
@@ -9,7 +10,11 @@ import {
   requiresUpperCase,
 } from "../../../../routing/core/rule-path.ts";
 import type { CompiledRule, ServiceRules } from "../../../../routing/core/service-rules.ts";
-import { type Backend, resolveServiceKey } from "../../../../routing/core/split.ts";
+import {
+  type Backend,
+  backendsAndFallbacks,
+  resolveServiceKey,
+} from "../../../../routing/core/split.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
 import { settingsIgnoredByClient, type XdsClientProfile } from "../../xds/core/client-routes.ts";
@@ -147,9 +152,17 @@ export function healthyEndpointCount({ subset }: Backend, endpoints: readonly En
   ).length;
 }
 
-function effectOfEmpty(backend: Backend, { split }: CompiledRule, own: ServiceKey): string {
+function effectOfEmpty(backend: Backend, { split }: CompiledRule, rules: ServiceRules): string {
+  if (backend.isFallback) return "it cannot serve as a fallback";
+  if (split.fallbacks.length > 0)
+    return split.failsWhenEmpty || split.backends.length === 1
+      ? "its share goes to the fallbacks"
+      : "its share goes to the rule's other backends, or else to the fallbacks";
   if (split.failsWhenEmpty) return "its share fails";
-  if (backend.service === own) return "other instances take its share, if there are any";
+  if (backend.service === rules.service)
+    return lastResortOf(rules, split).rest.subset === undefined
+      ? "other instances take its share, if there are any"
+      : "other instances take its share, except those that have the weight 0 or receive mirrored requests";
   return split.backends.some((other) => other !== backend && other.status === undefined)
     ? "its share goes to the rule's other backends, and fails if none of them is healthy"
     : "its requests fail with 503";
@@ -160,13 +173,11 @@ export function emptyBackendWarnings(rules: ServiceRules, endpointsOf: Endpoints
   const own = rules.spec.backends === undefined ? [] : [rules.fallback];
   const uses = [...own, ...rules.rules].flatMap((rule) => {
     const { spec, split, handling } = rule;
-    const backends = rule === rules.fallback || spec.backends ? split.backends : [];
+    const backends = rule === rules.fallback || spec.backends ? backendsAndFallbacks(split) : [];
     const mirrors = handling.mirror === undefined ? [] : [handling.mirror.backend];
     return [
       ...backends.flatMap((backend) =>
-        backend.status
-          ? []
-          : { rule, backend, effect: effectOfEmpty(backend, rule, rules.service) },
+        backend.status ? [] : { rule, backend, effect: effectOfEmpty(backend, rule, rules) },
       ),
       ...mirrors.map((backend) => ({ rule, backend, effect: "it gets no copies" })),
     ];
@@ -207,13 +218,28 @@ export function failingBackendWarnings(
   endpointsOf: EndpointsLookup,
 ): string[] {
   const lines = backendsIn(rules).flatMap(({ rule, backend }) => {
-    if (!rule.split.failsWhenEmpty || backend.status !== undefined) return [];
+    if (backend.isFallback || backend.status !== undefined) return [];
     const endpoints = endpointsOf(backend.service) ?? [];
     const isUp = endpoints.some((one) => endpointRank(one) === ORDINARY_RANK);
     if (!isUp || healthyEndpointCount(backend, endpoints) > 0) return [];
+    if (hasSubstitute(backend, rule, rules, endpointsOf)) return [];
     return `no healthy instance is in the backend ${backend.name}, so requests fail (in ${rule.name})`;
   });
   return [...new Set(lines), ...missingPortWarnings(rules, endpointsOf)];
+}
+
+function hasSubstitute(
+  backend: Backend,
+  { split }: CompiledRule,
+  rules: ServiceRules,
+  endpointsOf: EndpointsLookup,
+): boolean {
+  const isUp = (one: Backend): boolean =>
+    healthyEndpointCount(one, endpointsOf(one.service) ?? []) > 0;
+  if (split.failsWhenEmpty) return split.fallbacks.some(isUp);
+  const { fallbacks, rest } = lastResortOf(rules, split);
+  const beyond = backend.service === rules.service ? [...fallbacks, rest] : [];
+  return [...backendsAndFallbacks(split), ...beyond].some(isUp);
 }
 
 /** Warns about rules that send all requests to services that do not exist, which suggests a typo. */
@@ -221,10 +247,16 @@ export function unknownBackendWarnings(
   { fallback, rules, service: own }: ServiceRules,
   exists: (service: ServiceKey) => boolean,
 ): string[] {
-  return [fallback, ...rules].flatMap(({ name, split: { backends } }) => {
+  return [fallback, ...rules].flatMap(({ name, split: { backends, fallbacks } }) => {
     const isLost = backends.every(({ service }) => service !== own && !exists(service));
     const services = formatNames(backends.map(({ service }) => service));
-    return isLost ? `rule ${name} sends its requests to ${services}, which does not exist` : [];
+    const unknown = fallbacks.filter(({ service }) => service !== own && !exists(service));
+    return [
+      ...(isLost ? [`rule ${name} sends its requests to ${services}, which does not exist`] : []),
+      ...unknown.map(
+        ({ service }) => `rule ${name} falls back to ${service}, which does not exist`,
+      ),
+    ];
   });
 }
 
@@ -247,7 +279,7 @@ export function timeoutWarnings(
 
 function backendsIn({ fallback, rules }: ServiceRules): { rule: CompiledRule; backend: Backend }[] {
   return [fallback, ...rules].flatMap((rule) =>
-    rule.split.backends.map((backend) => ({ rule, backend })),
+    backendsAndFallbacks(rule.split).map((backend) => ({ rule, backend })),
   );
 }
 

@@ -133,7 +133,7 @@ export function settingsIgnoredByClient(
 }
 
 function ignoredSplitSettings({ split }: CompiledRule, { service: own }: ServiceRules): string[] {
-  const { backends, sticky, failsWhenEmpty } = split;
+  const { backends, fallbacks, sticky, failsWhenEmpty } = split;
   const others = backends.filter(({ service }) => service !== own);
   const isSplit = backends.length > 1;
   return truthyKeys({
@@ -141,7 +141,10 @@ function ignoredSplitSettings({ split }: CompiledRule, { service: own }: Service
     "whenEmpty: fail, while another backend has instances":
       failsWhenEmpty && isSplit && others.length === 0,
     "whenEmpty: redistribute, between services": !failsWhenEmpty && isSplit && others.length > 0,
-    "the port of a backend": backends.some(({ port }) => port),
+    "a fallback between services": fallbacks.some(
+      ({ service }) => service !== own || others.length > 0,
+    ),
+    "the port of a backend": [...backends, ...fallbacks].some(({ port }) => port),
     "the status of a backend, which counts as empty": backends.some(({ status }) => status),
     "the subset of another service": others.some(({ subset }) => subset !== undefined),
     "the rules of another service, except its backends": others.some(({ subset }) => !subset),
