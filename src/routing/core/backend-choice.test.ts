@@ -203,6 +203,7 @@ describe("a fallback", () => {
       { others: { a: rule(v("v1"), v("v2", 0)) } },
     ],
     ["gets nothing while a backend is loading", edge, "a/v1:loading b/v1", "a/v1"],
+    ["is awaited if nothing else can serve", top("a"), "a/v1:loading", "a/v1"],
     ["does not loop", top("a"), "b/v1", "", { others: { a: top("orders") } }],
     [
       "does not add a third hop",

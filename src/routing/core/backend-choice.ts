@@ -119,6 +119,7 @@ function replacementOf(
     find((one) => facts.canFailOver?.(one.service, failoverSubset(rules, split, one)) === true) ??
     // An ejected instance may still answer, and a backend that is restarting is better than one that is down.
     (hasInstances(first) ? first : find(hasInstances)) ??
+    find((one) => facts.isLoading?.(one) === true) ??
     (isHolding(last) ? last : find(isHolding)) ??
     last
   );
