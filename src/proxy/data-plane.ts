@@ -47,7 +47,7 @@ import { TrafficReporter, withoutOperations } from "./telemetry/traffic-reporter
 import { directUplink, type Uplink, type UplinkFactory } from "./uplink.ts";
 import { AllowedSockets } from "./upstream/allowed-sockets.ts";
 import { poolKey } from "./upstream/attempt-target.ts";
-import { UnreachableEjector } from "./upstream/ejections.ts";
+import { ReachabilityMonitor } from "./health/reachability.ts";
 import { type ClosePoolConnections, LongConnectionCloser } from "./upstream/long-connections.ts";
 import { ServiceTable } from "./upstream/service-table.ts";
 import { SessionDrains } from "./upstream/session-drains.ts";
@@ -101,7 +101,7 @@ export class DataPlane {
   readonly #saver: RetriedSave;
   readonly #monitor: HealthMonitor;
   readonly #locator: InstanceAddressFinder | undefined;
-  readonly ejections: UnreachableEjector;
+  readonly ejections: ReachabilityMonitor;
   readonly #client: ControlPlaneClient;
   readonly #sockets: AllowedSockets;
   readonly #sessionDrains: SessionDrains | undefined;
@@ -157,7 +157,7 @@ export class DataPlane {
     this.#saver = createEndpointSaver({ store: lastKnownGood, clock, log, content });
     this.#subscribe();
     this.#restore();
-    this.ejections = new UnreachableEjector({
+    this.ejections = new ReachabilityMonitor({
       ...deps,
       onReachability: ({ key }) => this.table.reachabilityChanged(key),
     });
@@ -274,6 +274,7 @@ export class DataPlane {
       });
       this.#watch?.reportDemand(() => limits.takeDemand());
       this.#reviewNamespace();
+      this.table.review(clock.nowMs());
       const failovers = this.#failoverMonitor.review(clock.nowMs());
       this.#failovers = this.#watch?.shareFailovers?.(failovers) ?? failovers;
       this.#announced?.watch.reportStatus(() => this.#status());
@@ -335,6 +336,12 @@ export class DataPlane {
 
   announceRestart(key: string, announcement: string): void {
     this.#registrations?.announceRestart(key, announcement);
+  }
+
+  /** While one of this process's own instances is paused, its requests do not wait for other paused instances. */
+  setPaused(isPaused: boolean): void {
+    this.path.pauses.setCallerPaused(isPaused);
+    this.table.wakeWaiting();
   }
 
   /** Applies new routes, subscriptions and service settings to subsequent requests. */

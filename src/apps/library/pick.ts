@@ -1,12 +1,18 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import type { RequestRouting } from "../../proxy/request/request-routing.ts";
-import type { InProcessRequest } from "../../proxy/request/router.ts";
-import type { UpstreamService } from "../../proxy/upstream/upstream-service.ts";
+import type { AttemptEndReason } from "../../proxy/core/outcome.ts";
+import type { Attempt, SentRequest } from "../../proxy/selection/attempt.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
-import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { formatAddress, type Metadata } from "../../shared/core/instance.ts";
 import { RESULT_OF_ATTEMPT } from "../../shared/core/request-outcome.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
+
+/** The program does not say how a request failed, so a failure is not taken for a response. */
+const END_OF_OUTCOME: Readonly<Record<AttemptOutcome, AttemptEndReason>> = {
+  success: "responded",
+  client_error: "responded",
+  failure: "reset",
+  cancelled: "client-gone",
+};
 
 /**
  * An endpoint for one request that the program sends itself. It counts as in flight until `end` is called.
@@ -24,31 +30,21 @@ export class Pick {
   readonly host: string;
   readonly metadata: Metadata;
   readonly load: EndpointLoad;
-  readonly #service: UpstreamService;
+  readonly #attempt: Attempt<SentRequest>;
   readonly #clock: Clock;
-  readonly #startedAtMs: number;
-  readonly #routing: RequestRouting<InProcessRequest> | undefined;
   #isEnded = false;
 
-  constructor(
-    service: UpstreamService,
-    load: EndpointLoad,
-    target: AttemptTarget,
-    clock: Clock,
-    routing?: RequestRouting<InProcessRequest>,
-  ) {
-    this.#routing = routing;
+  constructor(attempt: Attempt<SentRequest>, clock: Clock) {
+    const { service, load, target } = attempt.choice;
     this.id = load.endpoint.id;
     this.address = target.address.value;
     this.port = target.port;
     this.host = formatAddress(target.address, target.port);
     this.metadata = load.endpoint.metadata;
     this.load = load;
-    this.#service = service;
+    this.#attempt = attempt;
     service.hasDirectPicks = true;
     this.#clock = clock;
-    this.#startedAtMs = clock.nowMs();
-    service.begin(load, this.#startedAtMs);
   }
 
   /**
@@ -60,12 +56,9 @@ export class Pick {
     const outcome: AttemptOutcome = result === "refused" ? "client_error" : result;
     this.#isEnded = true;
     const nowMs = this.#clock.nowMs();
-    const choice = this.#service.choiceOf(this.#routing?.decision.backend.subset);
-    if (outcome === "failure") this.#routing?.offerFallback(this.#service, nowMs);
-    this.#service.end(this.load, outcome, this.#startedAtMs, nowMs, nowMs, nowMs, choice);
-    const latencyMs = nowMs - this.#startedAtMs;
-    this.#routing?.count(outcome, latencyMs);
-    this.#service.stats.requests.add("", this.id, RESULT_OF_ATTEMPT[outcome], latencyMs);
+    const { service, beganAtMs } = this.#attempt;
+    this.#attempt.end(END_OF_OUTCOME[outcome], 0, outcome, "", nowMs);
+    service.stats.requests.add("", this.id, RESULT_OF_ATTEMPT[outcome], nowMs - beganAtMs);
   }
 
   /** Ends the pick as `cancelled` if its `using` block exits without a call to `end`. */

@@ -1,13 +1,10 @@
 import { RequestRouting } from "../../proxy/request/request-routing.ts";
-import {
-  createInProcessRouter,
-  type InProcessRequest,
-  type RequestRouter,
-} from "../../proxy/request/router.ts";
-import { RoutedServiceWatcher } from "../../proxy/upstream/routed-entries.ts";
+import { createInProcessRouter, type RequestRouter } from "../../proxy/request/router.ts";
+import { Attempt, type SentRequest } from "../../proxy/selection/attempt.ts";
+import { Selection, type SelectionContext } from "../../proxy/selection/selection.ts";
+import { EndpointPauses } from "../../proxy/upstream/endpoint-pauses.ts";
 import type { ServiceTable } from "../../proxy/upstream/service-table.ts";
-import type { UpstreamService } from "../../proxy/upstream/upstream-service.ts";
-import { explainUnroutable } from "../../proxy/upstream/why-empty.ts";
+import type { WaitingRequest } from "../../proxy/upstream/waiting-requests.ts";
 import { hash32 } from "../../shared/core/hash.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../shared/core/names.ts";
@@ -40,13 +37,20 @@ export interface PickOptions {
   readonly tried?: readonly Pick[];
 }
 
+interface PickQuery {
+  readonly namespace: string;
+  readonly name: string;
+  readonly options: PickOptions;
+  readonly startedAtMs: number;
+  readonly deadlineAtMs: number;
+}
+
 /** Chooses endpoints for requests that the program sends itself. */
 export class Picker {
   readonly #table: ServiceTable;
   readonly #clock: Clock;
-  readonly #random: Random;
-  readonly #identity: string;
-  readonly #router: RequestRouter<InProcessRequest>;
+  readonly #context: SelectionContext<SentRequest>;
+  readonly #router: RequestRouter<SentRequest>;
 
   constructor(
     table: ServiceTable,
@@ -58,81 +62,91 @@ export class Picker {
     this.#router = createInProcessRouter({ table, random, caller }, identity);
     this.#table = table;
     this.#clock = clock;
-    this.#random = random;
-    this.#identity = identity;
+    const hashOf = ({ key = identity }: SentRequest): number => hash32(key);
+    this.#context = { random, pauses: new EndpointPauses(), hashOf, staysLocal: true };
   }
 
   /** @throws MeshError SERVICE_NOT_FOUND or NO_ENDPOINT on timeout; the signal's reason on abort */
   async pick(namespace: string, name: string, options: PickOptions): Promise<Pick> {
     options.signal?.throwIfAborted();
-    const service = this.#table.lookup(namespace, name);
-    const now = service && this.#now(service, options);
-    return now ?? abortable(this.#later(namespace, name, options), options.signal, release);
+    const startedAtMs = this.#clock.nowMs();
+    const deadlineAtMs = startedAtMs + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
+    const query = { namespace, name, options, startedAtMs, deadlineAtMs };
+    const first = this.#now(query, startedAtMs);
+    if (first instanceof Pick) return first;
+    return abortable(this.#later(query, first), options.signal, release);
   }
 
-  #now(called: UpstreamService, options: PickOptions): Pick | undefined {
-    const { key, tried = [] } = options;
-    const nowMs = this.#clock.nowMs();
-    const affinity = hash32(key ?? this.#identity);
-    const loads = tried.map(({ load }) => load);
-    const routing = this.#route(called, options, nowMs);
-    let service = routing === undefined ? called : routing.service;
+  /** @returns the pick, or the longest time to wait before the next try */
+  #now(query: PickQuery, nowMs: number): Pick | number {
+    const selection = this.#select(query, nowMs);
+    const leftMs = query.deadlineAtMs - nowMs;
+    if (selection === undefined || selection.service.transport.region !== undefined) return leftMs;
+    const choice = selection.next(nowMs);
+    if (typeof choice === "string") return choice === "wait" ? selection.waitMs : leftMs;
+    return new Pick(new Attempt(selection, choice, nowMs), this.#clock);
+  }
+
+  /** @returns `undefined` until the endpoints of the service to which the request is routed are known */
+  #select(query: PickQuery, nowMs: number): Selection<SentRequest> | undefined {
+    const { namespace, name, options, startedAtMs, deadlineAtMs } = query;
+    const called = this.#table.lookup(namespace, name);
+    const request = requestOf(options);
+    const target = { path: request.path, strippedPrefix: "" };
+    const routing =
+      called?.rules &&
+      new RequestRouting(this.#router, called, called.rules, request, target, nowMs);
+    const service = routing === undefined ? called : routing.service;
     if (service === undefined) return undefined;
-    if (loads.length > 0) service = routing?.rerouteForRetry(service, loads, nowMs) ?? service;
-    if (service.transport.region !== undefined) return undefined;
-    const choice = service.choiceOf(routing?.decision.backend.subset);
-    const load = service.pick(nowMs, this.#random, affinity, loads, choice);
-    const target = load && service.targetOf(load.endpoint, "http", routing?.decision.port);
-    return target && new Pick(service, load, target, this.#clock, routing);
+    const selection = new Selection(
+      this.#context,
+      request,
+      service,
+      routing,
+      undefined,
+      startedAtMs,
+      deadlineAtMs,
+    );
+    for (const { load } of options.tried ?? []) selection.setBack(load, "down", nowMs);
+    selection.route(nowMs);
+    return selection;
   }
 
-  #route(called: UpstreamService, { key, request = {} }: PickOptions, nowMs: number) {
-    if (called.rules === undefined) return undefined;
-    const { method = "GET", path = "/", headers = {} } = request;
-    const header = (name: string): string =>
-      Object.entries(headers).find(([own]) => own.toLowerCase() === name)?.[1] ?? "";
-    const own: InProcessRequest = { method, host: header("host"), path, header, key };
-    const target = { path, strippedPrefix: "" };
-    return new RequestRouting(this.#router, called, called.rules, own, target, nowMs);
-  }
-
-  #later(namespace: string, name: string, options: PickOptions): Promise<Pick> {
-    const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options;
-    const entry = this.#table.subscribe(namespace, name);
-    if (entry === undefined) return Promise.reject(this.#whyNot(namespace, name, options, 0));
+  #later(query: PickQuery, firstWaitMs: number): Promise<Pick> {
+    const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = query.options;
+    const entry = this.#table.subscribe(query.namespace, query.name);
+    if (entry === undefined) return Promise.reject(this.#whyNot(query, 0));
+    const { waiting, stats } = entry.upstream;
     const { promise, resolve, reject } = Promise.withResolvers<Pick>();
-    const stop = () => {
-      cancel();
-      entries.stop();
-      signal?.removeEventListener("abort", stop);
+    const leave = (): void => void waiting.delete(request);
+    const request: WaitingRequest = {
+      resume: () => {
+        const nowMs = this.#clock.nowMs();
+        const result = this.#now(query, nowMs);
+        if (typeof result === "number" && nowMs < query.deadlineAtMs)
+          return waiting.add(this.#clock, result, request);
+        signal?.removeEventListener("abort", leave);
+        if (result instanceof Pick) return resolve(result);
+        stats.requests.add("", "", NO_INSTANCE_RESULT, timeoutMs);
+        reject(this.#whyNot(query, timeoutMs));
+      },
     };
-    const cancel = this.#clock.after(timeoutMs, () => {
-      stop();
-      entry.upstream.stats.requests.add("", "", NO_INSTANCE_RESULT, timeoutMs);
-      reject(this.#whyNot(namespace, name, options, timeoutMs));
-    });
-    const recheck = () => {
-      const service = this.#table.lookup(namespace, name);
-      const pick = service && this.#now(service, options);
-      if (pick === undefined) return;
-      stop();
-      resolve(pick);
-    };
-    const entries = new RoutedServiceWatcher(this.#table, entry, recheck);
-    signal?.addEventListener("abort", stop);
+    waiting.add(this.#clock, firstWaitMs, request);
+    signal?.addEventListener("abort", leave);
     return promise;
   }
 
-  #whyNot(namespace: string, name: string, options: PickOptions, timeoutMs: number): MeshError {
+  #whyNot(query: PickQuery, timeoutMs: number): MeshError {
+    const { namespace, name } = query;
     const key = serviceKey(namespace, name);
     const service = this.#table.lookup(namespace, name);
     const exists = this.#table.entry(key)?.exists === true;
     if (service !== undefined && exists) {
-      const routing = this.#route(service, options, this.#clock.nowMs());
-      const chosen = routing?.service ?? service;
+      const selection = this.#select(query, this.#clock.nowMs());
+      const chosen = selection?.service ?? service;
       const why =
         chosen.transport.region === undefined
-          ? explainUnroutable(chosen, routing?.decision)
+          ? (selection ?? service).whyEmpty()
           : `${chosen.key} is in another region, and \`pick\` provides no mutual TLS; use \`fetch\`, the dispatcher or a gRPC channel`;
       return new MeshError("NO_ENDPOINT", `${why} (waited ${timeoutMs} ms)`);
     }
@@ -141,6 +155,13 @@ export class Picker {
       `service ${key} is not known after ${timeoutMs} ms: check the name with \`weir services -n ${namespace}\`, or register an instance of it`,
     );
   }
+}
+
+function requestOf({ key, request = {} }: PickOptions): SentRequest {
+  const { method = "GET", path = "/", headers = {} } = request;
+  const header = (name: string): string =>
+    Object.entries(headers).find(([own]) => own.toLowerCase() === name)?.[1] ?? "";
+  return { traffic: "http", method, host: header("host"), path, header, key };
 }
 
 /** Releases a pick whose caller has stopped waiting. */

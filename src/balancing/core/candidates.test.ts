@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { endpointNamed } from "../../../test/support/proxy/loads.ts";
+import { endpointNamed, failedHealth } from "../../../test/support/proxy/loads.ts";
 import type { Endpoint, EndpointState } from "../../shared/core/endpoint.ts";
 import { selectLevels } from "./candidates.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
@@ -14,7 +14,7 @@ function candidatesOf(shapes: readonly Shape[], ejected = ""): string {
       new EndpointLoad(endpointNamed("abcdefgh"[i] ?? "x", { state, priority, weight })),
   );
   for (const load of loads) {
-    if (ejected.includes(load.endpoint.id)) load.ejection = { why: "refused", sinceMs: 0 };
+    if (ejected.includes(load.endpoint.id)) load.health = failedHealth("connect", "refused", 0);
   }
   return selectLevels(loads)
     .map(({ loads: [...members], share }) => {
@@ -155,8 +155,8 @@ test.each<{ shapes: Shape[]; ejected?: string; picked: string; because: string }
   {
     shapes: [MASTER, MASTER, MASTER, MASTER, BACKUP, BACKUP],
     ejected: "cd",
-    picked: "ab 60 ef 40",
-    because: "endpoints that this agent found to fail count like others",
+    picked: "ab",
+    because: "the requests of ejected endpoints stay within their priority",
   },
   {
     shapes: [MASTER, LOST, LOST, LOST, BACKUP],

@@ -19,8 +19,9 @@ export interface PriorityLevel {
 const OVERPROVISIONING = 1.2;
 
 /**
- * Selects the endpoints that may be picked. Backups take the overflow when over a sixth of the primaries fail. If no
- * endpoint is usable, selects the best-ranked endpoints that have the lowest priority number.
+ * Selects the endpoints that may be picked. Backups take the overflow when over a sixth of the primaries are
+ * unhealthy, and everything when no primary is usable. If no endpoint is usable, selects the best-ranked endpoints
+ * that have the lowest priority number.
  * @returns at least one level, lowest priority number first; the level is empty if no endpoint can serve
  */
 export function selectLevels(loads: Iterable<EndpointLoad>): readonly PriorityLevel[] {
@@ -29,7 +30,7 @@ export function selectLevels(loads: Iterable<EndpointLoad>): readonly PriorityLe
   return levels.length > 0 ? levels : [lastResort(all)];
 }
 
-/** True for an endpoint that normally receives requests, whatever its priority. */
+/** True for an endpoint that is not a last resort, whatever its priority. A skipped endpoint is still usable. */
 export function isUsable(load: EndpointLoad): boolean {
   return classOf(load) === ORDINARY_RANK;
 }
@@ -50,8 +51,13 @@ function ordinaryLevels(loads: readonly EndpointLoad[]): PriorityLevel[] {
   let taken = 0;
   for (const { priority, usable, failing, usableWeight } of capacities) {
     const share = Math.min(1 - taken, (OVERPROVISIONING * usableWeight) / normal);
-    if (share < MIN_SHARE) continue;
-    levels.push({ priority, loads: usable, share, ...(failing.length > 0 && { failing }) });
+    if (share < MIN_SHARE || usable.length === 0) continue;
+    levels.push({
+      priority,
+      loads: withoutSkipped(usable),
+      share,
+      ...(failing.length > 0 && { failing }),
+    });
     taken += share;
   }
   // If the levels together lack capacity, scale all shares up proportionally.
@@ -72,7 +78,8 @@ function capacitiesOf(loads: readonly EndpointLoad[]): Capacity[] {
       byPriority.set(priority, capacity);
     }
     capacity.weight += weight;
-    if (isUsable(load)) capacity.usableWeight += weight;
+    // Only health checks reduce a level's capacity at once, because a backup may be read-only, cold or far away.
+    if (state !== "unhealthy" && !load.health.spills) capacity.usableWeight += weight;
     (isUsable(load) ? capacity.usable : capacity.failing).push(load);
   }
   return [...byPriority.values()];
@@ -93,10 +100,21 @@ function lastResort(loads: readonly EndpointLoad[]): PriorityLevel {
     }
     if (priority === bestPriority) candidates.push(load);
   }
-  return { priority: candidates.length === 0 ? 0 : bestPriority, loads: candidates, share: 1 };
+  return {
+    priority: candidates.length === 0 ? 0 : bestPriority,
+    loads: withoutSkipped(candidates),
+    share: 1,
+  };
 }
 
-function classOf({ endpoint, ejection }: EndpointLoad): number {
+/** Skipped endpoints count towards their level's share, so their requests go to their peers and never to a backup. */
+function withoutSkipped(loads: readonly EndpointLoad[]): readonly EndpointLoad[] {
+  const others = loads.filter(({ health }) => health.state !== "skipped");
+  return others.length > 0 ? others : loads;
+}
+
+function classOf({ endpoint, health: { state } }: EndpointLoad): number {
   const known = endpointRank(endpoint);
-  return known === UNUSABLE_RANK || ejection === undefined ? known : known + EJECTED_PENALTY;
+  const isOut = state === "failed" || state === "on-trial";
+  return known !== UNUSABLE_RANK && isOut ? known + EJECTED_PENALTY : known;
 }

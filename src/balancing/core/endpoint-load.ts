@@ -1,4 +1,5 @@
 import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { type EndpointHealth, SERVING } from "./endpoint-health.ts";
 import type { LoadReport } from "./load-report.ts";
 import { LogTimeMean, MovingAverage } from "./mean.ts";
 
@@ -11,14 +12,7 @@ export const MAX_MEASURED_MS = 60_000;
  */
 const FLOAT = Number.NaN;
 
-/** An ejected endpoint receives requests only if no other endpoint can serve them. */
-export interface Ejection {
-  readonly why: string;
-  /** Monotonic time of the failure. */
-  readonly sinceMs: number;
-  /** When the endpoint gets a trial request. Absent while the agent tries to reconnect in the background. */
-  readonly untilMs?: number;
-}
+export type Ejection = Pick<EndpointHealth, "why" | "sinceMs" | "untilMs">;
 
 /**
  * An endpoint and the load that this agent measured on it. Kept per (id, registrationId) across
@@ -40,6 +34,8 @@ export class EndpointLoad {
   failedAtMs = Number.NEGATIVE_INFINITY;
   /** When the endpoint's application last began a response. An accepted TCP connection does not count. */
   answeredAtMs = Number.NEGATIVE_INFINITY;
+  /** When the first request after that response began, or the first after an idle period. */
+  askedAtMs = Number.NEGATIVE_INFINITY;
   /** When the endpoint's local agent last rejected a request because of overload. */
   shedAtMs = Number.NEGATIVE_INFINITY;
   /** Moving average of the time to first byte, shown to operators. 0 means unknown. */
@@ -72,21 +68,14 @@ export class EndpointLoad {
   reportedCost = FLOAT;
   /** Whether a pick has consumed the latest report. Each report is used for only one pick. */
   isReportUsed = false;
-  /** Set while the endpoint is ejected because it is unreachable or its requests fail. */
-  ejection: Ejection | undefined;
+  /** Only `ServiceHealth` assigns this field. */
+  health: EndpointHealth = SERVING;
   /** The grace period during which sessions stay on a draining endpoint; `undefined` if there is none. */
   sessionDrain: { readonly isOver: boolean } | undefined;
   /** Whether connecting takes longer than is usual in a data centre. If so, the connect timeout is never shortened. */
   isFar = false;
   /** How often the endpoint has become reachable again, which makes its earlier connections useless. */
   returnCount = 0;
-  /** Whether the ejection has expired and the endpoint may receive one trial request. */
-  isOnTrial = false;
-  /**
-   * True after an ejection until the endpoint's application responds. Meanwhile, a failback must not rely on the
-   * endpoint, so connections to backups stay open.
-   */
-  isUnproven = false;
   /** When this agent last cut the endpoint's long-lived connections. Earlier attempts then do not count as failures. */
   cutAtMs = Number.NEGATIVE_INFINITY;
   /** Like `cutAtMs`, for upstreams that are pinned to this instance. A failback does not cut their connections. */
@@ -117,6 +106,17 @@ export class EndpointLoad {
 
   /** Whether the endpoint is ejected for connection failures. Other ejections end with a trial request. */
   get isUnreachable(): boolean {
-    return this.ejection !== undefined && this.ejection.untilMs === undefined;
+    return this.health.cause === "connect";
+  }
+
+  /** Whether the endpoint's agent is reachable again, but its application has yet to respond. A failback waits for that. */
+  get isUnproven(): boolean {
+    return this.health.state === "unproven" || this.health.state === "on-trial";
+  }
+
+  /** Set while ordinary requests avoid the endpoint. */
+  get ejection(): Ejection | undefined {
+    const { health } = this;
+    return health === SERVING || health.state === "unproven" ? undefined : health;
   }
 }

@@ -1,5 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { endpointNamed, equalLoads, loadsWithWeights } from "../../../test/support/proxy/loads.ts";
+import {
+  endpointNamed,
+  equalLoads,
+  failedHealth,
+  loadsWithWeights,
+} from "../../../test/support/proxy/loads.ts";
 import { hash32 } from "../../shared/core/hash.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
 import {
@@ -35,9 +40,12 @@ function linesOf({ endpoints }: BalancingExplanation): string[] {
 }
 
 const ejected = (untilMs?: number) => ({
-  why: "5 requests in a row failed",
-  sinceMs: NOW - 1_000,
-  ...(untilMs === undefined ? {} : { untilMs }),
+  ...failedHealth(
+    untilMs === undefined ? "connect" : "errors",
+    "5 requests in a row failed",
+    NOW - 1_000,
+  ),
+  untilMs,
 });
 
 describe("explain names the reason why an endpoint gets no requests", () => {
@@ -59,7 +67,7 @@ describe("explain names the reason why an endpoint gets no requests", () => {
     { what: "a connection ends", ejection: ejected(), why: /cannot connect to it: 5 requests/ },
   ])("explain gives the cause of an ejection, for an ejection that $what", ({ ejection, why }) => {
     const other = good();
-    other.ejection = ejection;
+    other.health = ejection;
     const found = explained([good(), other]);
     expect(linesOf(found)).toEqual(["good 1.0 -", "good 0.0 ejected"]);
     expect(found.endpoints[1]?.reason?.why).toMatch(why);
@@ -88,17 +96,17 @@ describe("explain names the reason why an endpoint gets no requests", () => {
 test("if all endpoints are draining, explain reports an ejected endpoint as ejected, not as draining", () => {
   const loads = ["a", "b"].map((id) => new EndpointLoad(endpointNamed(id, { state: "draining" })));
   const [, second] = loads;
-  if (second !== undefined) second.ejection = ejected();
+  if (second !== undefined) second.health = ejected();
   expect(linesOf(explained(loads))).toEqual(["a 1.0 draining", "b 0.0 ejected"]);
 });
 
-test("explain treats an endpoint whose ejection has expired as usable", () => {
+test("explain shows an endpoint as ejected until a trial has succeeded", () => {
   const loads = equalLoads(2);
   const [first] = loads;
   if (first === undefined) throw new Error("a load was expected");
-  first.ejection = ejected(NOW);
-  expect(linesOf(explained(loads))).toEqual(["e0 0.5 -", "e1 0.5 -"]);
-  expect(first.ejection).toBeDefined();
+  first.health = ejected(NOW);
+  expect(linesOf(explained(loads))).toEqual(["e0 0.0 ejected", "e1 1.0 -"]);
+  expect(explained(loads).endpoints[0]?.reason?.why).toMatch(/when a trial request succeeds/);
 });
 
 describe.each(POLICY_NAMES)("explain with the policy %s", (policy) => {

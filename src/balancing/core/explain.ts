@@ -48,7 +48,7 @@ export function explainBalancing(
 ): BalancingExplanation {
   const { policy, objection, nowMs, subset } = situation;
   if (key !== undefined && policy !== "source_hash") throw uselessKey(policy);
-  const loads = Array.from(situation.loads, (load) => copyOf(load, nowMs)).sort(byId);
+  const loads = Array.from(situation.loads, copyOf).sort(byId);
   const objections = new Map(loads.map((load) => [load, objection(load.endpoint)]));
   const allowed = loads.filter((load) => !isForbidding(objections.get(load)));
   const all = selectLevels(allowed);
@@ -86,12 +86,8 @@ function byId(a: EndpointLoad, b: EndpointLoad): number {
   return a.endpoint.id < b.endpoint.id ? -1 : 1;
 }
 
-/** Copies an endpoint's load, and clears an expired ejection as the next request would. */
-function copyOf(load: EndpointLoad, nowMs: number): EndpointLoad {
-  const copy = Object.assign(new EndpointLoad(load.endpoint), load);
-  const untilMs = copy.ejection?.untilMs ?? Number.POSITIVE_INFINITY;
-  if (untilMs <= nowMs) copy.ejection = undefined;
-  return copy;
+function copyOf(load: EndpointLoad): EndpointLoad {
+  return Object.assign(new EndpointLoad(load.endpoint), load);
 }
 
 function pickOf(key: string, levels: readonly PriorityLevel[], nowMs: number): PickShares {

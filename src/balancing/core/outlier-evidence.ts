@@ -52,9 +52,8 @@ export function meanFailureRates(
   for (const load of usable) {
     const { failuresInARow: row, failedAtMs, successRate } = load;
     const ageMs = nowMs - failedAtMs;
-    // An outlier counts as failing until its trial request, unless no request arrives for a long time.
-    const failingMs = load.isOnTrial ? 2 * FORGETTING_MS : FAILING_FOR_MS;
-    if (load === except || (row >= OUTLIER_FAILURE_STREAK && ageMs < failingMs)) continue;
+    const isFailing = row >= OUTLIER_FAILURE_STREAK && ageMs < FAILING_FOR_MS;
+    if (load === except || isFailing || load.ejection !== undefined) continue;
     const kept = Math.exp(-ageMs / FORGETTING_MS);
     measured += kept * (1 - successRate);
     expected += kept * Math.max(1 - successRate, row / (row + OUTLIER_FAILURE_STREAK));
@@ -76,6 +75,29 @@ export function isStreakSignificant(
 ): boolean {
   const chance = expectedRate ** Math.min(load.failuresInARow, MAX_COUNTED_ROW);
   return chance < MAX_CHANCE[isDrastic ? "drastic" : "usual"];
+}
+
+/** Whether this many consecutive failures are too many for an endpoint that merely fails at the given rate. */
+export function isBeyondChance(failures: number, usualRate: number): boolean {
+  return failures >= MAX_COUNTED_ROW || usualRate ** failures < MAX_CHANCE.drastic;
+}
+
+/** Whether the endpoints fail or shed so many requests that they probably cannot take the load of ejected endpoints. */
+export function areOverloaded(loads: readonly EndpointLoad[], nowMs: number): boolean {
+  return (
+    loads.length > 0 &&
+    loads.every(
+      (load) =>
+        recentFailureRate(load, nowMs) > HARMFUL_RISE || nowMs - load.shedAtMs < FAILING_FOR_MS,
+    )
+  );
+}
+
+export function recentFailureRate(
+  { failedAtMs, successRate }: EndpointLoad,
+  nowMs: number,
+): number {
+  return Math.exp((failedAtMs - nowMs) / FORGETTING_MS) * (1 - successRate);
 }
 
 /**

@@ -95,5 +95,6 @@ function whyEjected({ ejection }: EndpointLoad, nowMs: number): string {
   if (ejection === undefined) return "";
   const { why, untilMs } = ejection;
   if (untilMs === undefined) return `this agent cannot connect to it: ${why}`;
-  return `${why}: it gets requests again in ${(Math.max(0, untilMs - nowMs) / 1_000).toFixed(1)} s`;
+  if (untilMs <= nowMs) return `${why}: it returns when a trial request succeeds`;
+  return `${why}: its next scheduled trial is in ${((untilMs - nowMs) / 1_000).toFixed(1)} s`;
 }

@@ -102,8 +102,8 @@ export class EndpointScorer {
   }
 
   /**
-   * Reduces an endpoint's samples to the weight of one, when it is offered a trial. Samples do not age during an
-   * ejection, so the scores from the outage would keep the trial and the later requests away.
+   * Reduces an endpoint's samples to the weight of one, when its ejection ends. Samples do not age during an
+   * ejection, so the scores from the outage would keep requests away.
    */
   discountOutage(load: EndpointLoad): void {
     load.logTimes.count = Math.min(1, load.logTimes.count);

@@ -25,5 +25,6 @@ export function pickUntried(
 
 function isBetter(a: EndpointLoad, b: EndpointLoad): boolean {
   if (a.endpoint.priority !== b.endpoint.priority) return a.endpoint.priority < b.endpoint.priority;
+  if ((a.ejection === undefined) !== (b.ejection === undefined)) return a.ejection === undefined;
   return (a.inFlight + 1) * weightOf(b) < (b.inFlight + 1) * weightOf(a);
 }

@@ -1,7 +1,7 @@
 import type { Random } from "../../shared/core/random.ts";
 import type { FailoverReport } from "../../shared/core/status-report.ts";
+import type { ReachabilityMonitor } from "../health/reachability.ts";
 import { usualTraffic } from "../upstream/destination.ts";
-import type { UnreachableEjector } from "../upstream/ejections.ts";
 import type { LongConnectionCloser } from "../upstream/long-connections.ts";
 import type { ServiceTable } from "../upstream/service-table.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
@@ -14,9 +14,6 @@ const TEST_INTERVAL_MS = { urgent: 3_000, called: 10_000, watched: 60_000 };
 /** An instance that leaves a request unanswered for this long is probed, so that a failover begins within 5 s. */
 const SILENCE_MS = 1_000;
 
-/** The longest pause between the trial requests of a local instance, so that a failover ends within 10 s. */
-const TRIAL_INTERVAL_MS = 4_000;
-
 /** Keeps the last local instance from becoming safe to stop. */
 const DIRECT_PICKS = {
   isUnreachable: true,
@@ -27,7 +24,7 @@ const DIRECT_PICKS = {
 
 interface Dependencies {
   readonly table: ServiceTable;
-  readonly ejections: UnreachableEjector;
+  readonly ejections: ReachabilityMonitor;
   readonly longConnections: LongConnectionCloser;
   readonly random: Random;
 }
@@ -55,8 +52,7 @@ export class FailoverMonitor {
         table.reachabilityChanged(key);
       }
       for (const service of [upstream, ...failover.used]) this.#probeSilent(service, nowMs);
-      if (failover.share === 1) hastenTrials(upstream, nowMs);
-      else if (failover.share === 0) this.#failBack(upstream, failover);
+      if (failover.share === 0) this.#failBack(upstream, failover);
       return this.#reviewTargets(upstream, failover, nowMs);
     });
   }
@@ -115,16 +111,4 @@ function obstacleOf({
   if (isAllowed) return { isUnreachable: problem !== "", isForbidden: false, reason: problem };
   const reason = `the region ${region} does not list this agent's service in callers`;
   return { isUnreachable: false, isForbidden: true, reason };
-}
-
-/** Shortens the backoff of instances that accept connections but have not passed a trial request. */
-function hastenTrials(service: UpstreamService, nowMs: number): void {
-  // A Route's fallback receives the requests of a failing service, and the usual backoff protects those requests.
-  if (service.fallback?.().length) return;
-  service.failover?.restoreResponding(nowMs);
-  for (const load of service.loads) {
-    const { ejection } = load;
-    if (ejection === undefined || load.isUnreachable) continue;
-    if (nowMs - ejection.sinceMs >= TRIAL_INTERVAL_MS) service.offerTrial(load);
-  }
 }

@@ -12,9 +12,6 @@ import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
 /** After this many unreachable instances of one target, a request prefers the next target. */
 const ATTEMPTS_PER_TARGET = 3;
 
-/** An ejection that begins this soon after a response was caused by that response. */
-const SAME_ATTEMPT_MS = 250;
-
 /** This agent's view of a service of another region. */
 export interface ImportState {
   readonly region: string;
@@ -36,8 +33,6 @@ interface BalancedService {
   allows(endpoint: Endpoint): boolean;
   choiceOf(subset: LabelSubset | undefined): EndpointBalancer;
   loadOf(id: string): EndpointLoad | undefined;
-  reviewEjections(nowMs: number): void;
-  skipTrial(load: EndpointLoad, nowMs: number): void;
 }
 
 interface LinkedTarget<Service> {
@@ -74,7 +69,6 @@ export class ServiceFailover<Service extends BalancedService> {
   /** The targets that have received requests since the last failback. */
   readonly used = new Set<Service>();
   readonly #local: Service;
-  #reviewed: readonly EndpointLoad[] | undefined;
   #counted = { candidates: [] as readonly EndpointLoad[], count: 0 };
 
   constructor(local: Service) {
@@ -124,40 +118,28 @@ export class ServiceFailover<Service extends BalancedService> {
   choose(
     query: FailoverQuery<Service>,
     decision: RoutingDecision | undefined,
-    nowMs: number,
   ): ForeignChoice<Service> | undefined {
-    this.#local.reviewEjections(nowMs);
     const local = this.#local.choiceOf(decision?.backend.subset);
-    if (!local.canServe(query.unreached) && this.#reviewed !== this.#local.candidates)
-      this.restoreResponding(nowMs);
-    const canServe = this.#local.choiceOf(decision?.backend.subset).canServe(query.unreached);
+    const canServe = local.canServe(query.unreached);
+    // Errors cause no failover, even after they have moved the requests to a Route's fallback.
+    if (
+      !canServe &&
+      local.ejected.some(
+        (load) => load.health.cause === "errors" && !query.unreached.includes(load),
+      )
+    )
+      return undefined;
     if (canServe && !query.isOverdue && query.draw >= this.share) return undefined;
     if (decision?.backend.status !== undefined) return undefined;
     const subset =
       decision && failoverSubset(decision.rules, decision.rule.split, decision.backend);
     const targets = this.#allowed(query.traffic);
-    for (const { entry } of targets) entry.upstream.reviewEjections(nowMs);
     const target =
       usableTarget(targets, subset, query) ??
       (canServe ? undefined : this.#lastResort(targets, subset, query, local));
     if (target === undefined) return undefined;
     this.used.add(target.entry.upstream);
     return { service: target.entry.upstream, subset };
-  }
-
-  /** Ends the ejections of local instances that respond, even with errors, because errors cause no failover. */
-  restoreResponding(nowMs: number): void {
-    const local = this.#local;
-    for (const load of local.loads) {
-      const { ejection, isUnreachable, answeredAtMs } = load;
-      if (
-        ejection !== undefined &&
-        !isUnreachable &&
-        ejection.sinceMs - answeredAtMs < SAME_ATTEMPT_MS
-      )
-        local.skipTrial(load, nowMs);
-    }
-    this.#reviewed = local.candidates;
   }
 
   /** Without a usable instance anywhere, prefers reachable instances, and then the local region. */

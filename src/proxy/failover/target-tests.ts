@@ -2,8 +2,8 @@ import { endpointRank, ORDINARY_RANK } from "../../balancing/core/endpoint-class
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { ProbeResult } from "../../shared/probe/prober.ts";
+import type { ReachabilityMonitor } from "../health/reachability.ts";
 import { usualTraffic } from "../upstream/destination.ts";
-import type { UnreachableEjector } from "../upstream/ejections.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 
 /** A target is unreachable if this many of its instances fail the test. An import may have thousands of instances. */
@@ -11,14 +11,14 @@ const SAMPLE_SIZE = 8;
 
 /** Tests whether this agent can connect to failover targets, so that a blocked network is found before an outage. */
 export class TargetTests {
-  readonly #ejections: UnreachableEjector;
+  readonly #ejections: ReachabilityMonitor;
   readonly #random: Random;
   readonly #onChange: (target: UpstreamService) => void;
   readonly #testedAtMs = new WeakMap<UpstreamService, number>();
   readonly #running = new Set<UpstreamService>();
 
   constructor(
-    ejections: UnreachableEjector,
+    ejections: ReachabilityMonitor,
     random: Random,
     onChange: (target: UpstreamService) => void,
   ) {

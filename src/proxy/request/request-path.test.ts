@@ -14,8 +14,8 @@ import type {
   Exchange,
   RoutedPath,
 } from "../exchange.ts";
+import { ReachabilityMonitor } from "../health/reachability.ts";
 import { AccessLog } from "../telemetry/access-log.ts";
-import { UnreachableEjector } from "../upstream/ejections.ts";
 import { type ServiceSettings, UpstreamService } from "../upstream/upstream-service.ts";
 import { TrustedProxies } from "./client-address.ts";
 import { createGatewayEdge } from "./edge-path.ts";
@@ -99,7 +99,7 @@ function pathTo(endpointCount: number, settings: Partial<ServiceSettings> = {}) 
       table: { lookup: () => service, waitFor: async () => service },
       routes: routeTable("default", []),
       accessLog: new AccessLog({ debug() {}, info() {}, warn() {}, error() {} }),
-      ejections: new UnreachableEjector({
+      ejections: new ReachabilityMonitor({
         clock,
         random: seededRandom(1),
         prober: DEAD,
@@ -392,7 +392,7 @@ test("a held request goes to the replacement with the rest of its timeout, unles
   abandoned.seemsAbandoned = true;
   service.update([endpointAtPort("new", 81)]);
   clock.advance(50);
-  expect([waiting.timeouts, abandoned.targets, path.inFlight]).toEqual([[550], [], 0]);
+  expect([waiting.timeouts, abandoned.targets, path.inFlight]).toEqual([[600], [], 0]);
 });
 
 test("held requests use at most half of the in-flight limit, and fail at their timeout", () => {
@@ -454,7 +454,7 @@ test("a request waits for a paused instance's replacement, unless its caller is 
   const { path, service, clock, send } = paused();
   const outside = send();
   clock.advance(400);
-  path.pauses.areIgnored = true;
+  path.pauses.setCallerPaused(true);
   expect(send().targets).toEqual([expect.stringContaining("old")]);
   service.update([endpointAtPort("new", 81)]);
   clock.advance(50);

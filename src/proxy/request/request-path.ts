@@ -17,12 +17,12 @@ import type { Clock } from "../../shared/timing/clock.ts";
 import type { DirectResponse, Exchange, ExchangeHandler, RejectedRequest } from "../exchange.ts";
 import type { FilterRuntime } from "../filters/filter.ts";
 import { FilterChain } from "../filters/filter-chain.ts";
+import type { ReachabilityMonitor } from "../health/reachability.ts";
 import type { RequestOriginResolver } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import { InvalidResponseLog } from "../telemetry/invalid-responses.ts";
 import type { Tracer } from "../telemetry/request-trace.ts";
 import { portForNewConnection } from "../upstream/destination.ts";
-import type { UnreachableEjector } from "../upstream/ejections.ts";
 import { EndpointPauses } from "../upstream/endpoint-pauses.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { AffinityKeys } from "./affinity-key.ts";
@@ -63,7 +63,7 @@ export interface OutboundHandlerOptions {
   readonly table: ServiceLookup;
   readonly routes: RouteTable;
   readonly accessLog: AccessLog;
-  readonly ejections: UnreachableEjector;
+  readonly ejections: ReachabilityMonitor;
   /** Returns the service name under which this process makes calls, for rules that match by caller. Default: none. */
   readonly caller?: () => string;
   /** Limit for the whole agent, including requests that wait. Default: 10,000. */
@@ -97,7 +97,7 @@ export class OutboundRequestHandler
   readonly clock: Clock;
   readonly random: Random;
   readonly accessLog: AccessLog;
-  readonly ejections: UnreachableEjector;
+  readonly ejections: ReachabilityMonitor;
   trustedProxies: TrustedProxies;
   readonly sessions: SessionAffinity | undefined;
   readonly tracing: Tracer | undefined;
@@ -156,6 +156,10 @@ export class OutboundRequestHandler
 
   get inFlight(): number {
     return this.#inFlight;
+  }
+
+  hashOf(exchange: Exchange, { settings }: UpstreamService): number {
+    return this.keys.hashOf(exchange, settings.hashOn);
   }
 
   reconfigure(routes: RouteTable, trustedProxies: TrustedProxies): void {

@@ -1,24 +1,30 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import { meanFailureRates } from "../../balancing/core/outlier-evidence.ts";
 import type { RoutingDecision } from "../../routing/core/decide.ts";
 import { failoverSubset } from "../../routing/core/failover-subset.ts";
 import { isInSubset } from "../../routing/core/label-subset.ts";
 import { combineMessageChanges, type MessageChanges } from "../../routing/core/message-changes.ts";
-import type { RouteRequest } from "../../routing/core/request-match.ts";
 import type { RoutedTarget } from "../../routing/core/rule-choice.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
-import { isSelectedByRoute } from "../../routing/core/split.ts";
+import { type Backend, isSelectedByRoute } from "../../routing/core/split.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import type { OutboundRequest } from "../health/core/request-kind.ts";
+import { type FailedEndpoints, NO_FAILURES } from "../selection/failed-endpoints.ts";
+import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
+import { pickTrial } from "../upstream/pick-trial.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
-import type { RequestRouter } from "./router.ts";
+import type { BypassedBackend, RequestRouter, RoutingQuery } from "./router.ts";
 
 /** The routing state of one request to a service that has rules. */
-export class RequestRouting<Request extends RouteRequest> {
+export class RequestRouting<Request extends OutboundRequest> implements RoutingQuery<Request> {
   decision: RoutingDecision;
+  readonly called: UpstreamService;
+  readonly rules: ServiceRules;
+  readonly request: Request;
+  readonly target: RoutedTarget | undefined;
   readonly #router: RequestRouter<Request>;
-  readonly #called: UpstreamService;
-  readonly #rules: ServiceRules;
-  readonly #request: Request;
-  readonly #target: RoutedTarget | undefined;
+  #passedOver: Backend | undefined;
+  #decidedAtMs: number;
   #ofFilters: MessageChanges | undefined;
 
   /** @param target `undefined` for a TCP connection, which has no path */
@@ -31,16 +37,41 @@ export class RequestRouting<Request extends RouteRequest> {
     nowMs: number,
   ) {
     this.#router = router;
-    this.#called = called;
-    this.#rules = rules;
-    this.#request = request;
-    this.#target = target;
-    this.decision = router.decide(called, rules, request, target, nowMs);
+    this.called = called;
+    this.rules = rules;
+    this.request = request;
+    this.target = target;
+    this.decision = router.decide(this, nowMs);
+    this.#passedOver = router.passedOver;
+    this.#decidedAtMs = nowMs;
   }
 
   /** The service that the rules chose; `undefined` until its endpoints are known. */
   get service(): UpstreamService | undefined {
-    return this.#router.serviceOf(this.decision.backend.service, this.#called);
+    return this.#router.serviceOf(this.decision.backend.service, this.called);
+  }
+
+  /** The instances that the rules preferred, if the request goes to another backend. */
+  get bypassed(): BypassedBackend | undefined {
+    const first = this.#passedOver;
+    if (first === undefined || first === this.decision.backend) return undefined;
+    const service = this.#router.serviceOf(first.service, this.called);
+    return service && { service, subset: first.subset };
+  }
+
+  /** The name of the request's backend if that is a fallback, or takes over from a backend with a greater weight. */
+  get fallbackName(): string | undefined {
+    const first = this.#passedOver;
+    let step: RoutingDecision | undefined = this.decision;
+    for (; step !== undefined && first !== undefined; step = step.earlier) {
+      const { backend, rule } = step;
+      const isLighter =
+        backend.origin !== first.origin &&
+        backend.weight < first.weight &&
+        [first, backend].every((one) => rule.split.backends.includes(one));
+      if (backend.isFallback || isLighter) return backend.name;
+    }
+    return undefined;
   }
 
   get filterChanges(): MessageChanges | undefined {
@@ -58,63 +89,58 @@ export class RequestRouting<Request extends RouteRequest> {
   }
 
   /**
-   * Prepares a retry. Keeps the backend if it has an untried endpoint, and otherwise routes as if it were empty.
+   * Keeps the backend if it has an endpoint that the request has no reason to avoid, and otherwise routes again.
    * @returns the service of the next attempt
    */
-  rerouteForRetry(
-    service: UpstreamService,
-    tried: readonly EndpointLoad[],
-    nowMs: number,
-  ): UpstreamService {
-    if (service.choiceOf(this.decision.backend.subset).canServe(tried)) return service;
-    const next = this.#alternative(tried, nowMs);
+  reroute(service: UpstreamService, failures: FailedEndpoints, nowMs: number): UpstreamService {
+    const { tried, spent } = failures;
+    if (tried.length === 0 && nowMs === this.#decidedAtMs) return service;
+    const { request, decision } = this;
+    const balancer = service.choiceOf(decision.backend.subset);
+    if (balancer.canServe(spent) && !balancer.isAvoided(tried)) return service;
+    if (tried.length === 0 && pickTrial(service.health, balancer, { request, nowMs }))
+      return service;
+    const next = this.#alternative(failures, nowMs);
     if (next === undefined) return service;
+    this.#passedOver = this.#router.passedOver;
     this.#take(next.decision);
     return next.service;
   }
 
-  /** Whether a retry would find a usable endpoint besides `tried`, in this backend or in another one. */
-  canRetry(service: UpstreamService, tried: readonly EndpointLoad[], nowMs: number): boolean {
-    if (service.choiceOf(this.decision.backend.subset).canServe(tried)) return true;
-    const next = this.#alternative(tried, nowMs);
+  /** Whether another backend has a usable endpoint that the request has not tried, in any region. */
+  hasAlternative(failures: FailedEndpoints, nowMs: number): boolean {
+    const next = this.#alternative(
+      failures,
+      nowMs,
+      this.service?.choiceOf(this.decision.backend.subset),
+    );
     if (next === undefined) return false;
-    if (next.service.choiceOf(next.decision.backend.subset).canServe(tried)) return true;
     const { rules, rule, backend } = next.decision;
-    const isOther = backend !== this.decision.backend;
+    if (next.service.choiceOf(backend.subset).canServe(failures.tried)) return true;
     return (
-      isOther &&
+      backend !== this.decision.backend &&
       this.#router.canFailOver(backend.service, failoverSubset(rules, rule.split, backend))
     );
   }
 
-  /** Gives the service a fallback backend, so that it may eject all its endpoints. Call before recording a failure. */
-  offerFallback(service: UpstreamService, nowMs: number): void {
-    const next = this.#alternative([], nowMs, service);
-    if (next === undefined || next.service === service) return;
-    const { subset } = next.decision.backend;
-    service.fallback = () => next.service.choiceOf(subset).usable;
+  /** Whether the request would go to a working backend if all instances of `own` were ejected. */
+  hasOtherBackend(own: EndpointBalancer, nowMs: number): boolean {
+    const next = this.#alternative(NO_FAILURES, nowMs, own);
+    const other = next?.service.choiceOf(next.decision.backend.subset);
+    return (
+      other !== undefined && other !== own && meanFailureRates(other.usable, nowMs) !== undefined
+    );
   }
 
   #alternative(
-    tried: readonly EndpointLoad[],
+    failures: FailedEndpoints,
     nowMs: number,
-    avoided?: UpstreamService,
+    avoided?: EndpointBalancer,
   ): { readonly decision: RoutingDecision; readonly service: UpstreamService } | undefined {
-    const [router, called] = [this.#router, this.#called];
-    const next = router.decide(
-      called,
-      this.#rules,
-      this.#request,
-      this.#target,
-      nowMs,
-      tried,
-      avoided,
-    );
-    const service = router.serviceOf(next.backend.service, called);
-    // Prefer a healthy backend of the rule to the whole service, which includes versions that should get no traffic.
-    const isWorse = next.backend === next.rules.whole && this.#hasHealthy();
+    const next = this.#router.decide(this, nowMs, failures, avoided);
+    const service = this.#router.serviceOf(next.backend.service, this.called);
     const isResponse = (next.redirect ?? next.backend.status) !== undefined;
-    if (service === undefined || isResponse || isWorse) return undefined;
+    if (service === undefined || isResponse) return undefined;
     return hasSameFilters(this.decision, next) ? { decision: next, service } : undefined;
   }
 
@@ -143,13 +169,7 @@ export class RequestRouting<Request extends RouteRequest> {
   /** @param isForeign whether another region served the attempt, which then says nothing about a local version */
   count(outcome: AttemptOutcome, latencyMs: number, isForeign = false): void {
     if (isForeign && this.decision.backend.subset !== undefined) return;
-    this.#router.count(this.decision, this.#called, outcome, latencyMs);
-  }
-
-  #hasHealthy(): boolean {
-    return this.decision.rule.split.backends.some(({ service, subset }) =>
-      this.#router.serviceOf(service, this.#called)?.choiceOf(subset).canServe([]),
-    );
+    this.#router.count(this.decision, this.called, outcome, latencyMs);
   }
 }
 

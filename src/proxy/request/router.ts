@@ -1,4 +1,3 @@
-import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import {
   decideRoute,
   mirrorBackend,
@@ -6,7 +5,6 @@ import {
   type RoutingDecision,
 } from "../../routing/core/decide.ts";
 import type { LabelSubset } from "../../routing/core/label-subset.ts";
-import type { RouteRequest } from "../../routing/core/request-match.ts";
 import { headerOrCookieValue } from "../../routing/core/request-match.ts";
 import { withoutQuery } from "../../routing/core/request-target.ts";
 import type { RoutedTarget } from "../../routing/core/rule-choice.ts";
@@ -15,7 +13,11 @@ import type { Backend } from "../../routing/core/split.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
+import type { OutboundRequest } from "../health/core/request-kind.ts";
+import { type FailedEndpoints, NO_FAILURES } from "../selection/failed-endpoints.ts";
 import { REDIRECT_BACKEND_NAME } from "../telemetry/route-stats.ts";
+import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
+import { pickTrial } from "../upstream/pick-trial.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 
 export interface RoutedServices {
@@ -34,38 +36,48 @@ export interface RouterOptions<Request> {
   readonly takesCookies?: RoutingContext<Request>["takesCookies"];
 }
 
-/** A request that a program sends directly, without a proxy. */
-export interface InProcessRequest extends RouteRequest {
-  readonly path: string;
-  /** If set, this key replaces the header, cookie, path or address by which sticky splits identify a client. */
-  readonly key?: string | undefined;
+/** The instances that a request would have used if they could serve it. */
+export interface BypassedBackend {
+  readonly service: UpstreamService;
+  readonly subset: LabelSubset | undefined;
+}
+
+/** The state of one request that affects which backends can serve it. */
+export interface RoutingQuery<Request> {
+  readonly called: UpstreamService;
+  readonly rules: ServiceRules;
+  readonly request: Request;
+  /** `undefined` for a TCP connection, which has no path. */
+  readonly target: RoutedTarget | undefined;
 }
 
 /** Creates a router for a program's own requests. @param identity replaces the client address in sticky keys */
 export function createInProcessRouter(
-  options: Omit<RouterOptions<InProcessRequest>, "stickyKey" | "appliesFilters">,
+  options: Omit<RouterOptions<OutboundRequest>, "stickyKey" | "appliesFilters">,
   identity: string,
-): RequestRouter<InProcessRequest> {
-  const stickyKey = (request: InProcessRequest, field: string): string => {
+): RequestRouter<OutboundRequest> {
+  const stickyKey = (request: OutboundRequest, field: string): string => {
     if (field === "path") return request.key ?? withoutQuery(request.path);
     return request.key ?? (field === "ip" ? identity : headerOrCookieValue(request, field));
   };
   return new RequestRouter({ ...options, stickyKey });
 }
 
-const NOTHING_TRIED: readonly EndpointLoad[] = [];
-
-export class RequestRouter<Request extends RouteRequest> implements RoutingContext<Request> {
+export class RequestRouter<Request extends OutboundRequest> implements RoutingContext<Request> {
   readonly random: Random;
   readonly caller: () => string;
   readonly stickyKey: RoutingContext<Request>["stickyKey"];
   readonly appliesFilters: RoutingContext<Request>["appliesFilters"];
   readonly takesCookies: RoutingContext<Request>["takesCookies"];
+  /** The backend that the latest decision chose first, if that backend could not serve the request. */
+  passedOver: Backend | undefined;
   readonly #table: RoutedServices;
   /** The service that the request being routed has addressed. */
   #called: UpstreamService | undefined;
-  #tried = NOTHING_TRIED;
-  #avoided: UpstreamService | undefined;
+  /** The request being routed, if it may be a trial. */
+  #request: Request | undefined;
+  #failures: FailedEndpoints = NO_FAILURES;
+  #avoided: EndpointBalancer | undefined;
   #nowMs = 0;
   #isTcp = false;
   /** Caches the last parsed service key, because one request looks up its backend's service several times. */
@@ -81,30 +93,27 @@ export class RequestRouter<Request extends RouteRequest> implements RoutingConte
     this.stickyKey = stickyKey;
   }
 
-  /**
-   * @param rules the rules of `called`
-   * @param tried endpoints that failed this request. A backend without other endpoints counts as empty.
-   * @param avoided a service whose backends count as empty
-   */
+  /** @param avoided instances whose backend counts as empty */
   decide(
-    called: UpstreamService,
-    rules: ServiceRules,
-    request: Request,
-    target: RoutedTarget | undefined,
+    { called, rules, request, target }: RoutingQuery<Request>,
     nowMs: number,
-    tried = NOTHING_TRIED,
-    avoided?: UpstreamService,
+    failures = NO_FAILURES,
+    avoided?: EndpointBalancer,
   ): RoutingDecision {
+    this.passedOver = undefined;
     this.#avoided = avoided;
     this.#called = called;
-    this.#tried = tried;
+    this.#failures = failures;
+    this.#request = failures.tried.length === 0 && avoided === undefined ? request : undefined;
     this.#nowMs = nowMs;
     this.#isTcp = target === undefined;
-    return decideRoute(rules, request, target, this);
+    const decision = decideRoute(rules, request, target, this);
+    this.#request = undefined;
+    return decision;
   }
 
   mirrorOf(mirror: Backend, request: Request): Backend {
-    this.#tried = NOTHING_TRIED;
+    this.#failures = NO_FAILURES;
     this.#avoided = undefined;
     return mirrorBackend(mirror, request, this);
   }
@@ -123,11 +132,36 @@ export class RequestRouter<Request extends RouteRequest> implements RoutingConte
     return this.serviceOf(service)?.rules;
   }
 
-  canServe({ service, subset }: Backend): boolean {
-    const upstream = this.serviceOf(service, this.#called);
-    if (upstream === undefined || upstream === this.#avoided) return false;
-    upstream.reviewEjections(this.#nowMs);
-    return upstream.choiceOf(subset).canServe(this.#tried);
+  canServe(backend: Backend): boolean {
+    const upstream = this.serviceOf(backend.service, this.#called);
+    if (upstream === undefined) return false;
+    upstream.health.review(this.#nowMs);
+    const balancer = upstream.choiceOf(backend.subset);
+    if (balancer === this.#avoided) return false;
+    return balancer.canServe(this.#failures.spent) || this.#takesTrial(backend, upstream);
+  }
+
+  isAvoided(backend: Backend): boolean {
+    const upstream = this.serviceOf(backend.service, this.#called);
+    if (!upstream?.choiceOf(backend.subset).isAvoided(this.#failures.tried)) return false;
+    return !this.#takesTrial(backend, upstream);
+  }
+
+  isLoading({ service }: Backend): boolean {
+    return this.serviceOf(service, this.#called) === undefined;
+  }
+
+  hasInstances({ service, subset }: Backend): boolean {
+    return this.serviceOf(service, this.#called)?.choiceOf(subset).hasInstances === true;
+  }
+
+  /** Whether the request tests a backend that it would otherwise pass over. */
+  #takesTrial(backend: Backend, upstream: UpstreamService): boolean {
+    const [request, nowMs] = [this.#request, this.#nowMs];
+    const balancer = upstream.choiceOf(backend.subset);
+    if (request && pickTrial(upstream.health, balancer, { request, nowMs })) return true;
+    this.passedOver ??= backend;
+    return false;
   }
 
   canFailOver(service: ServiceKey, subset: LabelSubset | undefined): boolean {

@@ -1,8 +1,6 @@
 import type { ServiceMatch } from "../../routing/core/match.ts";
 import type { NamedService } from "../../routing/core/upstream.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
-import type { DropCounter } from "../../shared/log/drop-counter.ts";
-import type { Clock } from "../../shared/timing/clock.ts";
 import { outcomeOfHttpStatus } from "../core/outcome.ts";
 import type { JwtClaims } from "../core/token-claims.ts";
 import type { DirectResponse, Exchange } from "../exchange.ts";
@@ -16,7 +14,7 @@ import type { ProxiedRequest } from "./proxied-request.ts";
 import { RequestRouting } from "./request-routing.ts";
 import type { RequestRouter } from "./router.ts";
 import { directResponseOfRule, matchesNoRule } from "./rule-responses.ts";
-import { RequestMirror } from "./shadow-copies.ts";
+import { type MirrorContext, RequestMirror } from "./shadow-copies.ts";
 
 /** A request whose service is known. */
 export interface ServiceRequest {
@@ -29,9 +27,7 @@ export interface ServiceRequest {
 }
 
 /** Shared by all requests of a process. */
-export interface RuleApplierContext {
-  readonly clock: Clock;
-  readonly drops: DropCounter;
+export interface RuleApplierContext extends MirrorContext {
   readonly trustedProxies: TrustedProxies;
   readonly origins: RequestOriginResolver;
   /** Waits for a service's endpoints and calls `start`. Fails the request on timeout. */
@@ -55,12 +51,7 @@ export class RuleApplier {
     this.#context = context;
     this.#router = router;
     this.#filters = filters;
-    this.#copies = new RequestMirror(
-      router,
-      context.clock,
-      context.drops,
-      new MirrorGuards(router, filters, context),
-    );
+    this.#copies = new RequestMirror(router, context, new MirrorGuards(router, filters, context));
   }
 
   start(asked: ServiceRequest, nowMs: number): void {

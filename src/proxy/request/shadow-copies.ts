@@ -1,4 +1,3 @@
-import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { RoutingDecision } from "../../routing/core/decide.ts";
 import {
   combineMessageChanges,
@@ -10,6 +9,8 @@ import type { DropCounter } from "../../shared/log/drop-counter.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { outcomeOfAttempt } from "../core/outcome.ts";
 import type { Exchange, RequestCopy } from "../exchange.ts";
+import { Attempt, type SentRequest } from "../selection/attempt.ts";
+import { Selection, type SelectionContext } from "../selection/selection.ts";
 import type { MirrorGuards } from "./mirror-guards.ts";
 import type { RequestRouter } from "./router.ts";
 
@@ -27,9 +28,11 @@ const MARKED = {
   response: undefined,
 };
 
-const NOTHING_TRIED: readonly EndpointLoad[] = [];
-
-const ignore = (): void => undefined;
+export interface MirrorContext
+  extends Pick<SelectionContext<Exchange>, "random" | "pauses" | "ejections"> {
+  readonly clock: Clock;
+  readonly drops: DropCounter;
+}
 
 /** Mirrors requests to healthy instances of a rule's mirror backend, without retries, and discards the responses. */
 export class RequestMirror {
@@ -37,14 +40,16 @@ export class RequestMirror {
   readonly #clock: Clock;
   readonly #guards: MirrorGuards;
   readonly #drops: DropCounter;
+  readonly #selections: SelectionContext<SentRequest>;
   #inFlight = 0;
 
   constructor(
     router: RequestRouter<Exchange>,
-    clock: Clock,
-    drops: DropCounter,
+    { clock, drops, random, pauses, ejections }: MirrorContext,
     guards: MirrorGuards,
   ) {
+    const hashOf = (): number => Math.floor(random() * 2 ** 32);
+    this.#selections = { random, pauses, ejections, hashOf, staysLocal: true };
     this.#drops = drops;
     this.#guards = guards;
     this.#router = router;
@@ -84,38 +89,43 @@ export class RequestMirror {
 
   #send(copy: RequestCopy, exchange: Exchange, decision: RoutingDecision, backend: Backend): void {
     const service = this.#router.serviceOf(backend.service);
-    const choice = service?.choiceOf(this.#router.mirrorOf(backend, exchange).subset);
-    if (!service || !choice?.canServe(NOTHING_TRIED)) {
-      this.#drop(backend, NO_INSTANCE);
-      return;
-    }
-    const { random } = this.#router;
-    const startedAtMs = this.#clock.nowMs();
-    const load = service.pick(startedAtMs, random, random() * 2 ** 32, NOTHING_TRIED, choice);
-    const target = load && service.targetOf(load.endpoint, exchange.traffic, backend.port);
-    if (load === undefined || target === undefined) {
-      this.#drop(backend, NO_INSTANCE);
-      return;
-    }
+    const { subset } = this.#router.mirrorOf(backend, exchange);
+    if (!service?.choiceOf(subset).hasInstances) return void this.#drop(backend, NO_INSTANCE);
     const { path, strippedPrefix, handling, rules, rule } = decision;
-    const route = {
-      path,
-      strippedPrefix,
-      changes: combineMessageChanges(decision.changes, MARKED),
-    };
+    const { traffic, method, host } = exchange;
+    // The original may end before its copy, so the copy does not refer to the original's headers.
+    const request = { traffic, method, host, path, header: () => "", isUploaded: true };
+    const clock = this.#clock;
+    const startedAtMs = clock.nowMs();
     const timeoutMs = handling.timeoutMs ?? service.settings.requestTimeoutMs;
+    const scope = { subset, port: backend.port };
+    const selection = new Selection(
+      this.#selections,
+      request,
+      service,
+      undefined,
+      scope,
+      startedAtMs,
+      startedAtMs + timeoutMs,
+    );
+    const choice = selection.next(startedAtMs);
+    // A copy never waits, because it holds its body in memory.
+    if (choice === "wait" || choice === "fail") return void this.#drop(backend, NO_INSTANCE);
+    const changes = combineMessageChanges(decision.changes, MARKED);
+    const attempt = new Attempt(selection, choice, startedAtMs);
     this.#inFlight += 1;
-    service.begin(load, startedAtMs);
-    copy.attempt(target, service.settings, route, timeoutMs, {
+    copy.attempt(choice.target, service.settings, { path, strippedPrefix, changes }, timeoutMs, {
       wantsReport: false,
-      reported: ignore,
-      responseBegan: ignore,
-      attemptEnded: (end, status) => {
-        const nowMs = this.#clock.nowMs();
+      reported: (report) => attempt.reported(report, clock.nowMs()),
+      responseBegan: () => attempt.headReceived(clock.nowMs()),
+      connectTimedOut: () => {
+        attempt.isConnectTimeout = true;
+      },
+      attemptEnded: (end, status, detail) => {
+        const nowMs = clock.nowMs();
         const result = outcomeOfAttempt(end, status, timeoutMs, 0);
-        const outcome = result === "failure" && load.wasCut(startedAtMs) ? "cancelled" : result;
         this.#inFlight -= 1;
-        service.end(load, outcome, startedAtMs, nowMs, nowMs, nowMs, choice);
+        const outcome = attempt.end(end, status, result, detail, nowMs);
         const stats = this.#router.serviceOf(rules.service)?.stats.routes;
         stats?.of(rule.name, `mirror ${backend.name}`).add(outcome, nowMs - startedAtMs);
       },

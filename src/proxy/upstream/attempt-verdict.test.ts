@@ -29,7 +29,8 @@ test.each([
 test.each([
   [2_000, -1, "silent"],
   [2_000, 500, undefined],
-  [500, -1, undefined],
+  [500, -1, "unanswered"],
+  [50, -1, undefined],
 ] as const)(
   "a request that its client abandons after %d ms (endpoint's last response: at %d ms) is classified as %s",
   (ms, respondedAtMs, verdict) => {
@@ -62,7 +63,7 @@ test("requests that clients abandon at the same moment do not complete a streak 
   const row = { failuresInARow: 4, failedAtMs: 2_000 };
   const load = Object.assign(new EndpointLoad(endpointNamed("a")), row);
   expect([2_010, 2_200].map((ms) => verdictOnAbandoned(load, 0, ms))).toEqual([
-    undefined,
+    "unanswered",
     "silent",
   ]);
 });

@@ -11,12 +11,16 @@ import type { AttemptEndReason } from "../core/outcome.ts";
  *   served. Ejecting an overloaded instance would shift its load to the others.
  * - `slow`: the attempt missed its deadline while other requests succeeded. Lowers the success rate only.
  * - `silent`: the application sent no response before the connection closed. Counts as a failure.
+ * - `unanswered`: the client left without a response, but may be the cause. Counts only towards a lasting silence.
  * - `unknown`: the attempt did not test the application.
  */
-export type AttemptVerdict = "serving" | "slow" | "silent" | "unknown";
+export type AttemptVerdict = "serving" | "slow" | "silent" | "unanswered" | "unknown";
 
 /** The minimum wait before an endpoint counts as silent. A client that leaves sooner may just be impatient. */
 const MIN_SILENCE_MS = 1_000;
+
+/** A client that leaves within this time has not waited for a response at all. */
+const MIN_WAIT_MS = 100;
 
 /** Requests that are abandoned within this interval may all belong to one client that has exited. */
 const SAME_EVENT_MS = 100;
@@ -50,7 +54,7 @@ export function outcomeForBalancing(
   verdict: AttemptVerdict | undefined,
 ): AttemptOutcome {
   if (verdict === "silent") return "failure";
-  if (verdict === "unknown") return "cancelled";
+  if (verdict === "unknown" || verdict === "unanswered") return "cancelled";
   // Like a 4xx response, `client_error` lowers the endpoint's share of requests without ejecting it.
   return verdict === "serving" && outcome === "failure" ? "client_error" : outcome;
 }
@@ -64,12 +68,12 @@ export function verdictOnAbandoned(
   beganAtMs: number,
   nowMs: number,
 ): AttemptVerdict | undefined {
-  const isSilent =
-    nowMs - beganAtMs + TIMER_JITTER_MS >= MIN_SILENCE_MS && respondedAtMs < beganAtMs;
+  const waitedMs = nowMs - beganAtMs + TIMER_JITTER_MS;
+  if (respondedAtMs >= beganAtMs || waitedMs < MIN_WAIT_MS) return undefined;
   // Requests that are abandoned together must not complete a failure streak, which would eject the endpoint.
   const isSameEvent =
     failuresInARow >= OUTLIER_FAILURE_STREAK - 1 && nowMs - failedAtMs < SAME_EVENT_MS;
-  return isSilent && !isSameEvent ? "silent" : undefined;
+  return waitedMs >= MIN_SILENCE_MS && !isSameEvent ? "silent" : "unanswered";
 }
 
 /** @param hasReplies whether the service's protocol is known to have replies */
@@ -85,8 +89,9 @@ export function verdictOnConnection(
   if (reason === "dropped")
     return hasReplies || !isAsked || closeEvent === "reset" ? "silent" : undefined;
   if (!hasReplies) return "serving";
-  const hasWaited = durationMs + TIMER_JITTER_MS >= MIN_SILENCE_MS;
-  return reason === "unanswered" && hasWaited ? "silent" : "unknown";
+  const waitedMs = durationMs + TIMER_JITTER_MS;
+  if (reason !== "unanswered" || waitedMs < MIN_WAIT_MS) return "unknown";
+  return waitedMs >= MIN_SILENCE_MS ? "silent" : "unanswered";
 }
 
 /** Distinguishes an overloaded endpoint from a broken one. Updates `load.shedAtMs` if the request was shed. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { anEndpoint } from "../../../test/support/client/endpoint-updates.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
-import { FakeChannelMesh } from "../../../test/support/mesh/channel-mesh.ts";
+import { aCall, FakeChannelMesh, pickFor } from "../../../test/support/mesh/channel-mesh.ts";
 import { MAX_MEASURED_MS } from "../../balancing/core/endpoint-load.ts";
 import type { PolicyName } from "../../balancing/core/policy.ts";
 import { FIRST_UPDATE_WAIT_MS } from "./channel-balancer.ts";
@@ -83,30 +83,43 @@ test("a draining endpoint gets no calls unless it is the only one left", () => {
   const [a] = service.endpoints();
   mesh.setEndpoints([anEndpoint("a", DRAINING), anEndpoint("b")]);
   expect(a).toMatchObject({ isLeaving: true, isWanted: false });
-  expect(service.pick([])?.id).toBe("b");
+  expect(pickFor(aCall(service)).endpoint.id).toBe("b");
   mesh.setEndpoints([anEndpoint("a", DRAINING)]);
   expect(a).toMatchObject({ isLeaving: false, isWanted: true });
-  expect(service.pick([])).toBe(a);
+  expect(pickFor(aCall(service)).endpoint).toBe(a);
   mesh.setEndpoints([anEndpoint("a", { ...DRAINING, revision: 2, state: "unhealthy" })]);
   expect(a).toMatchObject({ isLeaving: false, isWanted: false });
-  expect(service.pick([])).toBeUndefined();
-  expect(service.whyEmpty()).toMatch(/1 unhealthy/);
+  expect(aCall(service).pick([])).toBe("fail");
+  expect(aCall(service).whyEmpty()).toMatch(/1 unhealthy/);
 });
 
-test("an unreachable endpoint is picked only when there is no other", () => {
+test("a call avoids an endpoint that is connecting, and waits if all endpoints are", () => {
   const { mesh, service } = opened();
   mesh.setEndpoints([anEndpoint("a"), anEndpoint("b")]);
   const [a, b] = [...service.endpoints()];
   const unreachable = a === undefined ? [] : [a];
-  for (let i = 0; i < 10; i++) expect(service.pick(unreachable)).toBe(b);
-  expect(service.pick([...service.endpoints()])).toBeDefined();
+  for (let i = 0; i < 10; i++) expect(pickFor(aCall(service), unreachable).endpoint).toBe(b);
+  expect(aCall(service).pick([...service.endpoints()])).toBe("wait");
+});
+
+test("a call waits for a connecting primary, and goes to the backup after 8 s", () => {
+  const { mesh, service, clock, changeCount } = opened();
+  mesh.setEndpoints([anEndpoint("a"), { ...anEndpoint("b"), priority: 1 }]);
+  const [primary, call] = [only(service), aCall(service)];
+  primary.connectionIs("connecting");
+  clock.advance(7_999);
+  expect([call.pick([primary]), changeCount()]).toEqual(["wait", 1]);
+  clock.advance(1);
+  expect([pickFor(call, [primary]).endpoint.id, changeCount()]).toEqual(["b", 2]);
 });
 
 test("a hashing policy sends the calls of all gRPC channels in a process to the same endpoint", () => {
   const { mesh, service } = opened("source_hash");
   mesh.setEndpoints(["a", "b", "c", "d"].map((id) => anEndpoint(id)));
   const other = mesh.services.open(undefined, "orders");
-  const picked = [service, other, service, other].map((channel) => channel?.pick([])?.id);
+  const picked = [service, other, service, other].map(
+    (channel) => pickFor(aCall(channel)).endpoint.id,
+  );
   expect(new Set(picked).size).toBe(1);
 });
 
@@ -116,8 +129,7 @@ test("source_hash picks the endpoint by the value of the configured gRPC header"
   for (const upstream of mesh.table.upstreams())
     upstream.setSettings({ ...upstream.settings, hashOn: "header:x-user" });
   const reached = (userOf: (i: number) => string) => {
-    const pick = (_: unknown, i: number) =>
-      service.pick([], { path: "/", header: () => userOf(i) });
+    const pick = (_: unknown, i: number) => pickFor(aCall(service, () => userOf(i))).endpoint;
     return new Set(Array.from({ length: 100 }, pick)).size;
   };
   expect([reached(() => "ann"), reached(String), reached(() => "")]).toEqual([1, 4, 4]);
@@ -154,11 +166,12 @@ test.each([
     const { clock, mesh, service } = opened("peak_ewma");
     mesh.setEndpoints([anEndpoint("a")]);
     clock.advance(1_000);
-    const a = only(service);
-    const beganAtMs = a.begin();
+    const attempt = pickFor(aCall(service)).begin();
     expect(mesh.inFlight()).toEqual({ a: 1 });
-    clock.advance(endsMs);
-    a.end(outcome, beganAtMs, respondsMs === undefined ? undefined : beganAtMs + respondsMs);
+    clock.advance(respondsMs ?? 0);
+    if (respondsMs !== undefined) attempt.responseBegan();
+    clock.advance(endsMs - (respondsMs ?? 0));
+    attempt.end("responded", { success: 200, cancelled: 499, failure: 500 }[outcome]);
     expect(mesh.inFlight()).toEqual({ a: 0 });
     const [load] = mesh.upstream().loads;
     expect(load?.ewmaMs).toBe(observedMs);
@@ -168,13 +181,12 @@ test.each([
 test("a closed gRPC channel gets no endpoint updates, but its open calls can still finish", () => {
   const { clock, mesh, service, changeCount } = opened();
   mesh.setEndpoints([anEndpoint("a")]);
-  const a = only(service);
-  const beganAtMs = a.begin();
+  const attempt = pickFor(aCall(service)).begin();
   service.close();
   mesh.setEndpoints([anEndpoint("b")]);
   clock.advance(2 * FIRST_UPDATE_WAIT_MS);
   expect(changeCount()).toBe(1);
-  a.end("success", beganAtMs, undefined);
+  attempt.end("responded", 200);
   expect(mesh.idle).toEqual(["a"]);
 });
 
@@ -186,12 +198,8 @@ test.each([
   (cause, inUse) => {
     const { mesh, service } = opened();
     mesh.setEndpoints([anEndpoint("a"), anEndpoint("b")]);
-    const first = only(service);
-    for (let i = 0; i < 6; i++) {
-      const beganAtMs = first.begin();
-      first.failed?.(503, cause);
-      first.end("failure", beganAtMs, undefined);
-    }
+    const others = [...service.endpoints()].slice(1);
+    for (let i = 0; i < 5; i++) pickFor(aCall(service), others).begin().end("reset", 503, cause);
     const kept = [...service.endpoints()].filter((one) => !Reflect.get(one, "load").ejection);
     expect(ids(kept)).toEqual(inUse);
   },

@@ -1,36 +1,28 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import { operationOf, operationOfRule } from "../../routing/core/operation.ts";
-import type { RouteRequest } from "../../routing/core/request-match.ts";
 import { isSameConnectionTarget } from "../../routing/core/same-place.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { ChannelFailover } from "../failover/channel-failover.ts";
+import type { ReachabilityMonitor } from "../health/reachability.ts";
 import { affinityKeyInRequest, hashOfKey } from "../request/affinity-key.ts";
-import { RequestRouting } from "../request/request-routing.ts";
-import {
-  createInProcessRouter,
-  type InProcessRequest,
-  type RequestRouter,
-} from "../request/router.ts";
-import { countRequest } from "../telemetry/count-request.ts";
+import { createInProcessRouter, type RequestRouter } from "../request/router.ts";
+import type { SentRequest } from "../selection/attempt.ts";
 import type {
   CallRequest,
-  CallRoute,
+  ChannelCall,
   ChannelEndpoint,
   ChannelService,
   ChannelServiceState,
   ChannelServices,
-  EndedCall,
 } from "./channel-balancing.ts";
+import { BalancedCall, type CallContext } from "./channel-call.ts";
 import { BalancedEndpoint } from "./channel-endpoint.ts";
-import type { UnreachableEjector } from "./ejections.ts";
-import type { EndpointBalancer } from "./endpoint-choice.ts";
-import { RoutedCall, type RoutedCallContext } from "./routed-call.ts";
+import { EndpointPauses } from "./endpoint-pauses.ts";
 import { RoutedServiceWatcher } from "./routed-entries.ts";
 import type { ServiceEntry, ServiceTable } from "./service-table.ts";
 import type { UpstreamService } from "./upstream-service.ts";
+import type { WaitingRequest } from "./waiting-requests.ts";
 
 /** The timeout for a service's first update. A running control plane needs milliseconds, a starting one seconds. */
 export const FIRST_UPDATE_WAIT_MS = 5_000;
@@ -43,8 +35,8 @@ export interface ChannelBalancerOptions {
   readonly namespace: string;
   /** Returns the service name under which this process makes calls. Default: none. */
   readonly caller?: () => string;
-  /** Probes the unreachable endpoints of services that span regions. Default: none is probed. */
-  readonly ejections?: UnreachableEjector;
+  /** Probes endpoints that may be unreachable. Default: none is probed. */
+  readonly ejections?: ReachabilityMonitor;
 }
 
 export class ChannelBalancer implements ChannelServices {
@@ -65,22 +57,22 @@ export class ChannelBalancer implements ChannelServices {
   }
 }
 
-const NOTHING_TRIED: readonly EndpointLoad[] = [];
-
 /** One channel's view of a service. Load and policy are shared by the whole process. */
-class BalancedService implements ChannelService, RoutedCallContext {
+class BalancedService implements ChannelService, CallContext {
   readonly key: ServiceKey;
   readonly #entry: ServiceEntry;
   readonly clock: Clock;
   readonly random: Random;
   readonly #clientKey: number;
-  readonly #router: RequestRouter<InProcessRequest>;
+  readonly router: RequestRouter<SentRequest>;
+  readonly pauses = new EndpointPauses();
+  readonly hasFixedPort = true;
   readonly #listeners = new Set<() => void>();
   readonly #entries: RoutedServiceWatcher;
   readonly #cancelTimer: () => void;
-  readonly #ejections: UnreachableEjector | undefined;
-  /** Set once a service of this channel spans regions. */
-  #failover: ChannelFailover | undefined;
+  readonly ejections: ReachabilityMonitor | undefined;
+  /** gRPC queues the waiting calls itself, so one entry stands for them in each service's queue. */
+  readonly #waiting = new Map<UpstreamService, WaitingRequest>();
   #isOverdue = false;
   #byLoad = new Map<EndpointLoad, BalancedEndpoint>();
 
@@ -88,11 +80,11 @@ class BalancedService implements ChannelService, RoutedCallContext {
     this.key = entry.key;
     this.#entry = entry;
     const { table, clock, random, caller = () => "" } = options;
-    this.#ejections = options.ejections;
+    this.ejections = options.ejections;
     this.clock = clock;
     this.random = random;
     this.#clientKey = clientKey;
-    this.#router = createInProcessRouter({ table, random, caller }, String(clientKey));
+    this.router = createInProcessRouter({ table, random, caller }, String(clientKey));
     this.#entries = new RoutedServiceWatcher(table, entry, () => this.#changed());
     this.#cancelTimer = startPeerTimeout(clock, FIRST_UPDATE_WAIT_MS, () => this.#overdue());
     if (this.state === "known") this.#cancelTimer();
@@ -104,12 +96,8 @@ class BalancedService implements ChannelService, RoutedCallContext {
     return this.#isOverdue ? "overdue" : "waiting";
   }
 
-  get isHolding(): boolean {
-    const { upstream } = this.#entry;
-    return upstream.awaitsReplacement(
-      undefined,
-      (one) => upstream.targetOf(one, "grpc") !== undefined,
-    );
+  get called(): UpstreamService {
+    return this.#entry.upstream;
   }
 
   endpoints(): Iterable<ChannelEndpoint> {
@@ -121,85 +109,37 @@ class BalancedService implements ChannelService, RoutedCallContext {
     return () => this.#listeners.delete(listener);
   }
 
-  pick(
-    unreachable: readonly ChannelEndpoint[],
-    request?: CallRequest,
-  ): ChannelEndpoint | undefined {
-    const tried = unreachable.length === 0 ? NOTHING_TRIED : this.#loadsOf(unreachable);
-    const { upstream } = this.#entry;
-    const nowMs = this.clock.nowMs();
-    const key = this.hashOf(upstream, request);
-    const load = upstream.pick(nowMs, this.random, key, tried);
-    return (
-      load &&
-      (this.#byLoad.get(load) ?? this.pickWithPort(upstream.choiceOf(undefined), key, tried))
-    );
+  call({ host, path, header }: CallRequest): ChannelCall {
+    // gRPC does not tell a balancer when a request is complete, so every call is taken to be.
+    return new BalancedCall(this, {
+      traffic: "grpc",
+      method: "POST",
+      host,
+      path,
+      header,
+      isUploaded: true,
+    });
   }
 
-  pickForeign(
-    unready: readonly ChannelEndpoint[],
-    request: CallRequest,
-    route: CallRoute | undefined,
-  ): ChannelEndpoint | "wait" | undefined {
-    return this.#failover?.pick(
-      unready as readonly BalancedEndpoint[],
-      request,
-      route as RoutedCall | undefined,
-    );
-  }
-
-  streamRefused(endpoint: ChannelEndpoint, request: CallRequest): void {
-    this.#failover?.streamRefused(endpoint as BalancedEndpoint, request);
-  }
-
-  pickWithPort(
-    choice: EndpointBalancer,
-    key: number,
-    tried: readonly EndpointLoad[],
-  ): BalancedEndpoint | undefined {
-    const load = choice.pickWithPort(this.clock.nowMs(), this.random, key, tried, (one) =>
-      this.#byLoad.has(one),
-    );
-    return load && this.#byLoad.get(load);
-  }
-
-  route(request: RouteRequest, path: string): CallRoute | undefined {
-    const { upstream } = this.#entry;
-    const { rules } = upstream;
-    if (rules === undefined) return undefined;
-    const own = { ...request, path };
-    const target = { path, strippedPrefix: "" };
-    return new RoutedCall(
-      () => new RequestRouting(this.#router, upstream, rules, own, target, this.clock.nowMs()),
-      this,
-      own,
-    );
-  }
-
-  hashOf({ isHashing, settings }: UpstreamService, request: CallRequest | undefined): number {
-    const { hashOn = "ip" } = settings;
-    if (!isHashing || hashOn === "ip" || request === undefined) return this.#clientKey;
+  hashOf(request: SentRequest, { settings: { hashOn = "ip" } }: UpstreamService): number {
+    if (hashOn === "ip") return this.#clientKey;
     return hashOfKey(affinityKeyInRequest(request, hashOn), this.random);
   }
 
-  callEnded({ request, ...ended }: EndedCall, route: CallRoute | undefined): void {
-    const called = this.#entry.upstream;
-    const decision = route?.decision;
-    const chosen =
-      this.#failover?.targetOf(request) ??
-      (decision && this.#router.serviceOf(decision.backend.service, called));
-    const operation =
-      (decision && operationOfRule(decision)) ??
-      operationOf("grpc", "", decision?.path ?? request.path);
-    countRequest({ ...ended, called, chosen, decision, operation });
+  pickLater(service: UpstreamService, waitMs: number): void {
+    if (this.#waiting.has(service)) return;
+    const entry = {
+      resume: (): void => {
+        this.#waiting.delete(service);
+        this.notify();
+      },
+    };
+    this.#waiting.set(service, entry);
+    service.waiting.add(this.clock, waitMs, entry);
   }
 
   endpointOf(load: EndpointLoad): BalancedEndpoint | undefined {
     return this.#byLoad.get(load);
-  }
-
-  whyEmpty(): string {
-    return this.#entry.upstream.whyEmpty();
   }
 
   nowMs(): number {
@@ -210,25 +150,19 @@ class BalancedService implements ChannelService, RoutedCallContext {
     this.#entries.stop();
     this.#cancelTimer();
     this.#listeners.clear();
+    for (const [service, entry] of this.#waiting) service.waiting.delete(entry);
     for (const endpoint of this.#byLoad.values()) endpoint.stopTimeout();
-  }
-
-  #loadsOf(endpoints: readonly ChannelEndpoint[]): EndpointLoad[] {
-    const wanted = new Set(endpoints);
-    const loads: EndpointLoad[] = [];
-    for (const [load, endpoint] of this.#byLoad) if (wanted.has(endpoint)) loads.push(load);
-    return loads;
   }
 
   #overdue(): void {
     this.#isOverdue = true;
-    this.#tell();
+    this.notify();
   }
 
   #changed(): void {
     this.#cancelTimer();
     this.#refresh();
-    this.#tell();
+    this.notify();
   }
 
   /** Rebuilds the endpoint list. Reuses the objects of unchanged addresses, because connections are tied to them. */
@@ -236,7 +170,6 @@ class BalancedService implements ChannelService, RoutedCallContext {
     const former = this.#byLoad;
     this.#byLoad = new Map();
     for (const { upstream } of this.#entries.entries()) {
-      if (upstream.spansRegions) this.#failover ??= new ChannelFailover(this.#entry.upstream, this);
       if (upstream.imported?.isAllowed === false && upstream !== this.#entry.upstream) continue;
       for (const load of upstream.loads) this.#list(upstream, load, former.get(load));
     }
@@ -249,14 +182,12 @@ class BalancedService implements ChannelService, RoutedCallContext {
     const target = upstream.targetOf(load.endpoint, "grpc");
     if (target === undefined) return;
     const stays = known?.isOutdated === false && isSameConnectionTarget(known, target);
-    const endpoint = stays
-      ? known
-      : new BalancedEndpoint(load, target, upstream, this.clock, this.#ejections);
-    endpoint.isDown = endpoint.spansRegions && known?.isDown === true;
+    const endpoint = stays ? known : new BalancedEndpoint(load, target, upstream, this);
+    endpoint.isDown = (stays || endpoint.spansRegions) && known?.isDown === true;
     this.#byLoad.set(load, endpoint);
   }
 
-  #tell(): void {
+  notify(): void {
     for (const listener of [...this.#listeners]) listener();
   }
 }

@@ -6,6 +6,7 @@ import type { Address } from "../../shared/core/instance.ts";
 import type { EndpointTls } from "../../shared/core/mesh-tls.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { RequestResult } from "../../shared/core/request-outcome.ts";
+import type { AttemptEndReason } from "../core/outcome.ts";
 
 /**
  * Balancing for clients that keep a connection to each endpoint: the mesh lists the endpoints and picks
@@ -25,7 +26,7 @@ export interface ChannelEndpoint {
   readonly isWanted: boolean;
   /** Whether the endpoint is draining or removed. A call that picked it but has not started should pick again. */
   readonly isLeaving: boolean;
-  /** Whether the service is imported or may fail over. The client must then report its connection's state. */
+  /** Whether the service is imported or may fail over. A failed connection then ejects the endpoint. */
   readonly spansRegions: boolean;
   /** Whether the reported connection has failed or is overdue, so that no call should wait for it. */
   readonly isDown: boolean;
@@ -33,85 +34,68 @@ export interface ChannelEndpoint {
   /** Reports the current state of the client's connection. Repeated reports are allowed. */
   connectionIs(state: "ready" | "connecting" | "failed"): void;
 
-  /** Counts a call in flight. @returns the current time, to be passed to exactly one `end`. */
-  begin(): number;
-
   /**
    * Registers a running call. `breakOff` must abort the call when the endpoint's long-lived connections are closed.
    * @returns a function to call when the call has ended.
    */
   track(breakOff: (why: string) => void): () => void;
-
-  /**
-   * Recounts the call that just ended as a failure instead of a client error, because the rejection came from the
-   * endpoint's agent and not from the application.
-   */
-  refusedByMesh(): void;
-
-  /**
-   * Records details of a failed call, which may merely indicate overload. Call it just before `end`.
-   * @param status the HTTP equivalent of the call's status code
-   * @param refusedBy the cause, if the endpoint's agent rejected the call
-   */
-  failed?(status: number, refusedBy: string | undefined): void;
-
-  /** Records the load report from a response. Call it before `end`. */
-  reported(report: LoadReport): void;
-
-  /**
-   * @param beganAtMs the result of `begin`.
-   * @param respondedAtMs when the first part of the response arrived, by the service's `nowMs`;
-   *   `undefined` when none did. Streams may last for hours, so only their first response measures the
-   *   endpoint's speed.
-   */
-  end(outcome: AttemptOutcome, beganAtMs: number, respondedAtMs: number | undefined): void;
 }
 
-export interface CallRequest extends Pick<RouteRequest, "header"> {
+export interface CallRequest extends Pick<RouteRequest, "header" | "host"> {
   readonly path: string;
 }
 
-/** The routing decision and state for one call, shared by all of its attempts. */
+/** What a routing rule requires of a call's next attempt. */
 export interface CallRoute {
   readonly decision: RoutingDecision;
-  /** Whether the call is routed to another service whose endpoints are not yet known. */
-  readonly isWaiting: boolean;
-  /** Whether a call that finds no endpoint waits, because the last instance is being replaced. */
-  readonly isHolding: boolean;
-
-  /** Like `ChannelService.pick`. @param mayLeave allows another backend if all endpoints of this one are unreachable */
-  pick(unreachable: readonly ChannelEndpoint[], mayLeave: boolean): ChannelEndpoint | undefined;
-  whyEmpty(): string;
-
   drawFault(): { readonly delayMs: number; readonly status: number } | undefined;
   injected(outcome: AttemptOutcome, delayMs: number): void;
+}
 
-  /** For a routed call, use `reported` and `end` instead of the endpoint's methods of the same names. */
-  reported(endpoint: ChannelEndpoint, report: LoadReport): void;
-  end(
-    endpoint: ChannelEndpoint,
-    outcome: AttemptOutcome,
-    beganAtMs: number,
-    respondedAtMs?: number,
-  ): void;
+export interface CallAttempt {
+  /** Streams may last for hours, so only the time until their headers measures the endpoint's speed. */
+  responseBegan(): void;
+  /** Records the load report from a response. Call it before `end`. */
+  reported(report: LoadReport): void;
+  /**
+   * @param status the HTTP equivalent of the call's status code
+   * @param refusedBy the cause, if the endpoint's agent rejected the call
+   */
+  end(end: AttemptEndReason, status: number, refusedBy?: string): void;
+}
+
+export interface CallPick {
+  readonly endpoint: ChannelEndpoint;
+  /** Counts an attempt as in flight. Exactly one `end` must follow. */
+  begin(): CallAttempt;
+}
+
+/** One call, with all of its attempts. */
+export interface ChannelCall {
+  /** `undefined` if the service has no routing rules. A pick may change the route. */
+  readonly route: CallRoute | undefined;
+  /** The endpoint of the last attempt; `""` if there was no attempt. */
+  readonly endpointId: string;
+
+  /**
+   * Picks the endpoint of the next attempt.
+   * @param unready the endpoints to which the client has no open connection
+   * @returns `wait` until the service's listeners are called or a connection changes, `unconnected` if the connections to
+   * all permitted endpoints have failed, and `fail` if there is no such endpoint; see `whyEmpty`
+   */
+  pick(unready: readonly ChannelEndpoint[]): CallPick | "wait" | "unconnected" | "fail";
+  whyEmpty(): string;
+
+  /** Records the call's result. Call it after the last attempt. */
+  ended(result: RequestResult, latencyMs: number): void;
 }
 
 /** Whether a service's endpoints are known. `waiting`: not yet. `overdue`: still unknown after the callers' timeout. */
 export type ChannelServiceState = "waiting" | "overdue" | "known";
 
-export interface EndedCall {
-  readonly request: CallRequest;
-  /** The endpoint of the last attempt; `""` if there was no attempt. */
-  readonly endpointId: string;
-  readonly result: RequestResult;
-  readonly latencyMs: number;
-}
-
 export interface ChannelService {
   readonly key: ServiceKey;
   readonly state: ChannelServiceState;
-  /** Whether a call that finds no endpoint waits, because the last instance is being replaced. */
-  readonly isHolding: boolean;
 
   /** Returns all registered endpoints in any state, including those of services that the routing rules refer to. */
   endpoints(): Iterable<ChannelEndpoint>;
@@ -119,35 +103,8 @@ export interface ChannelService {
   /** Calls `listener` synchronously when `state` or the endpoints changed. @returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void;
 
-  /**
-   * Picks the endpoint of a call.
-   *
-   * @param unreachable endpoints that are picked only when no other is usable.
-   * @param request for a policy that hashes a header or the path.
-   * @returns `undefined` when no endpoint can take the call; see `whyEmpty`.
-   */
-  pick(unreachable: readonly ChannelEndpoint[], request?: CallRequest): ChannelEndpoint | undefined;
-
-  /**
-   * Picks an endpoint in another region if the call has to fail over. Call it before `pick`.
-   * @returns `undefined` if the call stays local, and `wait` until the listeners are next called
-   */
-  pickForeign(
-    unready: readonly ChannelEndpoint[],
-    request: CallRequest,
-    route: CallRoute | undefined,
-  ): ChannelEndpoint | "wait" | undefined;
-
-  /** Reports that an endpoint has refused a call's stream without processing it. */
-  streamRefused(endpoint: ChannelEndpoint, request: CallRequest): void;
-
-  /** @returns `undefined` if the service has no routing rules; use `pick` in that case */
-  route(request: RouteRequest, path: string): CallRoute | undefined;
-
-  /** Records a call's result. Call it after the last attempt. */
-  callEnded(call: EndedCall, route: CallRoute | undefined): void;
-
-  whyEmpty(): string;
+  /** Routes a new call. */
+  call(request: CallRequest): ChannelCall;
 
   /** Returns the monotonic time. */
   nowMs(): number;

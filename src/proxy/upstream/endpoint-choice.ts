@@ -1,6 +1,8 @@
 import { isUsable, selectLevels } from "../../balancing/core/candidates.ts";
+import { endpointRank, ORDINARY_RANK } from "../../balancing/core/endpoint-class.ts";
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { EndpointPicker, PolicyByLevel } from "../../balancing/core/policy-by-level.ts";
+import { RendezvousPolicy } from "../../balancing/core/rendezvous.ts";
 import { type SubsetOptions, withSubsets } from "../../balancing/core/subset.ts";
 import { pickUntried } from "../../balancing/core/untried.ts";
 import { mix32 } from "../../shared/core/hash.ts";
@@ -13,12 +15,17 @@ const MAX_REDRAWS = 4;
 export class EndpointBalancer {
   readonly policies: PolicyByLevel;
   candidates: readonly EndpointLoad[] = [];
+  /** The endpoints that would be usable without this caller's own observations, but are ejected. */
+  ejected: readonly EndpointLoad[] = [];
+  /** The lowest priority number so far. It outlasts the primaries' registrations, so that a backup stays a backup. */
+  primaryPriority = Number.POSITIVE_INFINITY;
   /** The version of the service's endpoint list at the last selection. */
   version = -1;
   #loads: readonly EndpointLoad[] = [];
   #usable: readonly EndpointLoad[] | undefined;
   #picker: EndpointPicker;
   #isHealthy = false;
+  #owners: RendezvousPolicy | undefined;
 
   constructor(policies: PolicyByLevel) {
     this.policies = policies;
@@ -35,6 +42,47 @@ export class EndpointBalancer {
     this.candidates = ([] as EndpointLoad[]).concat(...levels.map((level) => level.loads));
     this.#isHealthy = this.candidates.some(isUsable);
     this.#picker = this.policies.update(levels);
+    this.#owners = undefined;
+    this.ejected = loads.filter(
+      (load) => load.ejection !== undefined && endpointRank(load.endpoint) === ORDINARY_RANK,
+    );
+    for (const { endpoint } of loads)
+      this.primaryPriority = Math.min(this.primaryPriority, endpoint.priority);
+  }
+
+  /** Whether the registry lists a usable endpoint, whatever this caller has observed. */
+  get hasInstances(): boolean {
+    return this.#isHealthy || this.ejected.length > 0;
+  }
+
+  /** Whether the primaries take all new requests, and their applications are known to respond. */
+  get isAtPrimaries(): boolean {
+    return (
+      this.#isHealthy &&
+      this.candidates.at(-1)?.endpoint.priority === this.primaryPriority &&
+      !this.candidates.some(({ isUnproven }) => isUnproven)
+    );
+  }
+
+  get primaries(): EndpointLoad[] {
+    return this.#loads.filter(({ endpoint }) => endpoint.priority === this.primaryPriority);
+  }
+
+  /** Returns the primary to which a hashing policy would send the key if no endpoint were ejected. */
+  ownerOf(key: number, random: Random): EndpointLoad | undefined {
+    if (this.#owners === undefined) {
+      this.#owners = new RendezvousPolicy();
+      this.#owners.update(
+        this.primaries.filter(({ endpoint }) => endpointRank(endpoint) === ORDINARY_RANK),
+      );
+    }
+    return this.#owners.pick(0, random, key);
+  }
+
+  /** Whether every candidate is ejected, or has been tried. */
+  isAvoided(tried: readonly EndpointLoad[]): boolean {
+    if (this.ejected.length + tried.length === 0) return false;
+    return this.candidates.every((load) => load.ejection !== undefined || tried.includes(load));
   }
 
   /** All endpoints that are not a last resort, including those that currently get no requests. Candidates come first. */
@@ -57,7 +105,7 @@ export class EndpointBalancer {
     hasPort: (load: EndpointLoad) => boolean,
   ): EndpointLoad | undefined {
     const fitting = this.candidates.filter(hasPort);
-    if (fitting.length < 2) return fitting[0];
+    if (fitting.length < 2) return fitting[0] ?? this.ejected.find(hasPort);
     const portless = this.candidates.filter((load) => !hasPort(load));
     const load = this.pick(nowMs, random, key, [...tried, ...portless]);
     return load && hasPort(load) ? load : fitting[0];
@@ -79,6 +127,7 @@ export class EndpointBalancer {
     return (
       pickUntried(this.candidates, tried, random) ??
       pickUntried(this.usable, tried, random) ??
+      pickUntried(this.#isHealthy ? [] : this.ejected, tried, random) ??
       this.#picker.pick(nowMs, random, key)
     );
   }

@@ -6,15 +6,19 @@ const MAX_WAITING_SHARE = 2 / 3;
 
 /** Decides whether a request waits for a paused endpoint. A pause moves no session, and activates no backup. */
 export class EndpointPauses {
-  /** Set while the caller's own instances are paused, because their requests in flight need further calls to finish. */
-  areIgnored = false;
+  /** Whether the caller's own instances are paused. Their requests in flight need further calls to finish. */
+  #isCallerPaused = false;
   /** Each caller limits a pause itself, because a label stays in place during an outage of the control plane. */
   readonly #seen = new WeakMap<EndpointLoad, { readonly id: string; readonly untilMs: number }>();
+
+  setCallerPaused(isPaused: boolean): void {
+    this.#isCallerPaused = isPaused;
+  }
 
   /** Returns how much longer a request may wait for the endpoint; 0 if the request must be sent now. */
   waitMs(load: EndpointLoad, startedAtMs: number, deadlineAtMs: number, nowMs: number): number {
     const id = load.endpoint.metadata.get(PAUSE_LABEL);
-    if (id === undefined || this.areIgnored) return 0;
+    if (id === undefined || this.#isCallerPaused) return 0;
     const known = this.#seen.get(load);
     const pause = known?.id === id ? known : { id, untilMs: nowMs + MAX_PAUSE_MS };
     this.#seen.set(load, pause);

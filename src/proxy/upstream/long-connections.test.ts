@@ -114,10 +114,10 @@ test("connections to a backup stay open while too few primary endpoints are heal
 
 test("connections to a backup are closed when the agent can reach the primary again", () => {
   const { service, load, cut } = database(BOTH, [MASTER, BACKUP]);
-  service.eject(load, { why: "refused", sinceMs: 0 });
+  service.health.refused(load, "refused", 0);
   for (const backup of service.candidates) service.begin(backup, 0);
   expect(cut).toEqual([]);
-  service.restore(load);
+  service.health.connected(load, true, 0);
   expect(cut).toEqual(["backup"]);
 });
 
@@ -155,9 +155,9 @@ test.each([
   "a trial request to a recovered primary that ends in $outcome closes the connections to $cut",
   ({ outcome, cut }) => {
     const { service, load, clock, ...db } = database(BOTH, [MASTER, BACKUP]);
-    service.eject(load, { why: "refused", sinceMs: 0 });
+    service.health.refused(load, "refused", 0);
     for (const backup of service.candidates) service.begin(backup, 0);
-    service.offerTrial(load);
+    service.health.connected(load, false, 0);
     clock.advance(60_000);
     service.selectAgain();
     expect(db.cut).toEqual([]);

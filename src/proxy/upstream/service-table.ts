@@ -7,7 +7,6 @@ import type { WatchUpdate } from "../../discovery/core/update.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { ServiceDefaults } from "../../shared/core/instance.ts";
 import { isName, type ServiceKey, serviceKey, splitServiceKey } from "../../shared/core/names.ts";
-import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import type { RegionTrust, SecurityMode } from "../../shared/core/trust.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
@@ -27,6 +26,7 @@ import {
 import type { SessionDrains } from "./session-drains.ts";
 import { UnusedServices } from "./unused-services.ts";
 import { type ServiceSettings, UpstreamService } from "./upstream-service.ts";
+import type { WaitingRequests } from "./waiting-requests.ts";
 import { explainForbidden } from "./why-empty.ts";
 
 /** The server's limit of subscriptions per stream. */
@@ -85,7 +85,8 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
   readonly #entries = new Map<ServiceKey, ServiceEntry>();
   /** The same entries by namespace and name, so that a request does not have to build and hash a key. */
   readonly #byName = new Map<string, Map<string, ServiceEntry>>();
-  readonly #waiters = new Map<ServiceKey, Set<(upstream: UpstreamService) => void>>();
+  /** The queues that hold requests. A change of any service wakes them, because it may be a fallback or a target. */
+  readonly #occupied = new Set<WaitingRequests>();
   readonly #followers = new Map<ServiceKey, Set<() => void>>();
   readonly #observers = new Set<() => void>();
   readonly #unused = new UnusedServices();
@@ -135,20 +136,29 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     const entry = this.subscribe(namespace, service);
     if (entry === undefined) return Promise.resolve(undefined);
     if (entry.origin !== "waiting") return Promise.resolve(entry.upstream);
-    const waiters = this.#waiters.get(entry.key) ?? new Set();
-    if (waiters.size >= MAX_WAITERS_A_SERVICE) return Promise.resolve(undefined);
-    this.#waiters.set(entry.key, waiters);
+    const { upstream } = entry;
+    if (upstream.waiting.size >= MAX_WAITERS_A_SERVICE) return Promise.resolve(undefined);
     return new Promise((resolve) => {
-      const answered = (upstream: UpstreamService) => {
-        cancel();
-        resolve(upstream);
-      };
-      const cancel = startPeerTimeout(this.#options.clock, timeoutMs, () => {
-        waiters.delete(answered);
-        resolve(undefined);
+      upstream.waiting.add(this.#options.clock, timeoutMs, {
+        isBlocked: () => entry.origin === "waiting",
+        resume: () => resolve(entry.origin === "waiting" ? undefined : upstream),
       });
-      waiters.add(answered);
     });
+  }
+
+  /** Makes all waiting requests look for an endpoint again. */
+  wakeWaiting(): void {
+    for (const queue of this.#occupied) {
+      if (queue.size === 0) this.#occupied.delete(queue);
+      else queue.wake();
+    }
+  }
+
+  /** Applies the passage of time to all services. Call about once a second. */
+  review(nowMs: number): void {
+    for (const { upstream } of this.#entries.values()) upstream.review(nowMs);
+    // A client that leaves causes no event, so its waiting request is released here.
+    this.wakeWaiting();
   }
 
   /** @returns the service's entry, new or existing; `undefined` for an invalid name, or when the table is full. */
@@ -349,7 +359,11 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     const { settingsOf, sockets, longConnections } = this.#options;
     const upstream = new UpstreamService(key, settingsOf(key), sockets);
     upstream.onIdle((endpoint) => this.#options.onIdle(key, endpoint));
-    upstream.onSelected = () => longConnections?.review(upstream);
+    upstream.onSelected = () => {
+      longConnections?.review(upstream);
+      this.wakeWaiting();
+    };
+    upstream.waiting.onOccupied = () => this.#occupied.add(upstream.waiting);
     const entry: ServiceEntry = {
       key,
       upstream,
@@ -378,7 +392,6 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
   #forget(key: ServiceKey): boolean {
     const isNeeded =
       this.#followers.has(key) ||
-      (this.#waiters.get(key)?.size ?? 0) > 0 ||
       (this.#entries.get(key)?.upstream.openCount ?? 0) > 0 ||
       this.#options.isConfigured?.(key) === true;
     if (isNeeded) return false;
@@ -390,7 +403,6 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     named?.delete(service);
     if (named?.size === 0) this.#byName.delete(namespace);
     this.#unused.delete(key);
-    this.#waiters.delete(key);
     this.#options.onForget(namespace, service);
     return true;
   }
@@ -451,6 +463,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
   }
 
   #changed(key: ServiceKey): void {
+    this.wakeWaiting();
     for (const listener of this.#observers) listener();
     const followers = this.#followers.get(key);
     if (followers === undefined) return;
@@ -458,10 +471,8 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
   }
 
   #answered(entry: ServiceEntry, origin: "saved" | "live"): void {
+    const isFirst = entry.origin === "waiting";
     entry.origin = origin;
-    const waiters = this.#waiters.get(entry.key);
-    if (waiters === undefined) return;
-    this.#waiters.delete(entry.key);
-    for (const answer of waiters) answer(entry.upstream);
+    if (isFirst) entry.upstream.waiting.resumeAll();
   }
 }

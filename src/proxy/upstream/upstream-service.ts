@@ -1,8 +1,5 @@
-import {
-  type Ejection,
-  EndpointLoad,
-  MAX_MEASURED_MS,
-} from "../../balancing/core/endpoint-load.ts";
+import type { FailureCause } from "../../balancing/core/endpoint-health.ts";
+import { EndpointLoad, MAX_MEASURED_MS } from "../../balancing/core/endpoint-load.ts";
 import type { LoadReport } from "../../balancing/core/load-report.ts";
 import { PolicyByLevel } from "../../balancing/core/policy-by-level.ts";
 import { EndpointScorer } from "../../balancing/core/scorekeeper.ts";
@@ -22,18 +19,30 @@ import type { Random } from "../../shared/core/random.ts";
 import { RetryBudget } from "../core/retry-budget.ts";
 import type { AttemptLimits } from "../exchange.ts";
 import type { ImportState, ServiceFailover } from "../failover/service-failover.ts";
+import { ANY_REQUEST, type OutboundRequest } from "../health/core/request-kind.ts";
+import { ANY_ATTEMPT, type JudgedAttempt, ServiceHealth } from "../health/core/service-health.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
 import { ServiceStats } from "../telemetry/service-stats.ts";
 import { AllowedSockets } from "./allowed-sockets.ts";
 import { attemptTargetOf } from "./attempt-target.ts";
 import { type AttemptVerdict, outcomeForBalancing } from "./attempt-verdict.ts";
+import { BackupMoves } from "./backup-moves.ts";
+import { Diversions } from "./diversions.ts";
 import { EndpointBalancer } from "./endpoint-choice.ts";
-import { OutlierDetector } from "./outliers.ts";
+import { pickTrial } from "./pick-trial.ts";
 import { isBalancedAlike, type ServiceSettings, withHandshakeTimeout } from "./service-settings.ts";
 import { Transport } from "./transport.ts";
+import { WaitingRequests } from "./waiting-requests.ts";
 import { explainNoEndpoints } from "./why-empty.ts";
 
 export type { ServiceSettings };
+
+/** What an ended attempt shows about its endpoint, beyond its outcome. */
+export interface AttemptFindings extends JudgedAttempt {
+  readonly verdict?: AttemptVerdict | undefined;
+  /** How the attempt failed, if it did. Default: `errors`. */
+  readonly cause?: FailureCause;
+}
 
 /**
  * The endpoints of one service, with their load and statistics. Load state is kept per (id, registrationId) across
@@ -46,17 +55,15 @@ export class UpstreamService {
   /** The TLS configuration. Call `selectAgain` after changing it. */
   readonly transport: Transport;
   readonly restarts = new RestartTracker();
-  /** The number of requests that wait for the replacement of the last instance. */
-  heldCount = 0;
-  /** Incrementing this number fails the requests that are held now, because their caller has to stop first. */
-  holdGeneration = 0;
+  readonly health: ServiceHealth = new ServiceHealth(this);
+  readonly waiting = new WaitingRequests();
+  readonly moves = new BackupMoves();
+  readonly diversions: Diversions = new Diversions(this);
   onSelected: (() => void) | undefined;
   /** `undefined` for a service without a `Route` or a `Rollout`. */
   rules: ServiceRules | undefined;
   replacedSessions: RolloutSessionDrain | undefined;
   limits: ServiceLimits | undefined;
-  /** Returns the usable endpoints of the service to which a Route would send the latest failed request instead. */
-  fallback: (() => readonly EndpointLoad[]) | undefined;
   /** Set if the service's requests may go to other regions. */
   failover: ServiceFailover<UpstreamService> | undefined;
   /** Whether the program has picked an endpoint in order to connect to it directly. Such requests cannot fail over. */
@@ -73,7 +80,6 @@ export class UpstreamService {
   /** Removed endpoints with requests in flight, keyed by id and registrationId. */
   readonly #retired = new Map<string, EndpointLoad>();
   readonly #sockets: AllowedSockets;
-  readonly #outliers = new OutlierDetector(this);
   readonly #scores = new EndpointScorer();
   #forbidden: Endpoint | undefined;
   readonly #idleListeners: ((endpoint: Endpoint) => void)[] = [];
@@ -96,6 +102,18 @@ export class UpstreamService {
   /** Whether the service is imported or may fail over. */
   get spansRegions(): boolean {
     return this.failover !== undefined || this.imported !== undefined;
+  }
+
+  get mayFailOver(): boolean {
+    return this.failover !== undefined;
+  }
+
+  /**
+   * Whether a connect timeout may mean that the endpoint is only busy. It is final if the user has chosen the timeout,
+   * and between regions, where a failover must begin within 5 s.
+   */
+  get waitsForBusy(): boolean {
+    return this.#settings.limitsPoolWait !== true && !this.spansRegions;
   }
 
   /** Whether the policy depends on the client, so that `pick` needs a key. */
@@ -134,7 +152,7 @@ export class UpstreamService {
 
   /** The number of requests that count towards the in-flight limit. */
   get openCount(): number {
-    return this.stats.inFlight + this.heldCount + (this.failover?.inFlight ?? 0);
+    return this.stats.inFlight + this.waiting.size + (this.failover?.inFlight ?? 0);
   }
 
   /** See `EndpointBalancer.usable`. */
@@ -186,12 +204,12 @@ export class UpstreamService {
       this.#byId.set(endpoint.id, this.#loadFor(endpoint, former.get(endpoint.id)));
     }
     for (const [id, load] of former) {
-      if (load.inFlight > 0 && this.#byId.get(id) !== load) {
-        this.#retired.set(loadKey(id, load.endpoint.registrationId), load);
-      }
+      if (this.#byId.get(id) === load) continue;
+      this.health.forget(load);
+      if (load.inFlight > 0) this.#retired.set(loadKey(id, load.endpoint.registrationId), load);
     }
-    this.#outliers.pruneEjections();
     this.selectAgain();
+    this.health.endPointlessEjections();
   }
 
   /** Reselects the endpoints that new requests may use. Call after the allowed sockets change. */
@@ -203,6 +221,7 @@ export class UpstreamService {
     this.#whole.select(this.#allowed(), this.subset);
     this.#whole.version += 1;
     this.#scores.update(this.candidates);
+    this.waiting.wake();
     this.onSelected?.();
   }
 
@@ -214,7 +233,9 @@ export class UpstreamService {
     const choice = known ?? this.#newChoice();
     // Exclude draining endpoints: their drain completes once the service has another endpoint, even outside the subset.
     const loads = this.#allowed().filter(
-      ({ endpoint }) => endpoint.state !== "draining" && isInSubset(endpoint.metadata, subset),
+      ({ endpoint }) =>
+        (endpoint.state !== "draining" || subset.keepsDraining === true) &&
+        isInSubset(endpoint.metadata, subset),
     );
     choice.select(loads, this.subset);
     choice.version = this.#whole.version;
@@ -222,40 +243,19 @@ export class UpstreamService {
     return choice;
   }
 
-  /** Offers trial requests to endpoints whose ejection time has passed. Ends ejections that overload the others. */
-  reviewEjections(nowMs: number): void {
-    this.#outliers.review(nowMs);
+  /** Applies the passage of time, also while no requests arrive. Call about once a second. */
+  review(nowMs: number): void {
+    this.health.review(nowMs);
+    this.diversions.review(nowMs);
   }
 
-  /** Ejects an endpoint, so that it is picked only if no other endpoint is usable. */
-  eject(load: EndpointLoad, ejection: Ejection): void {
-    load.ejection = ejection;
-    load.isOnTrial = false;
-    this.stats.ejections += 1;
+  setEjection(isEnabled: boolean): void {
+    this.health.setEnabled(isEnabled);
+  }
+
+  healthChanged(restored: readonly EndpointLoad[]): void {
+    for (const load of restored) this.#scores.discountOutage(load);
     this.selectAgain();
-  }
-
-  restore(load: EndpointLoad): void {
-    if (load.ejection === undefined) return;
-    load.ejection = undefined;
-    if (load.isOnTrial) this.#scores.discountOutage(load);
-    this.selectAgain();
-  }
-
-  /** Lifts an ejection for one trial request, which tests whether the endpoint's application responds. */
-  offerTrial(load: EndpointLoad): void {
-    this.#outliers.offerTrial(load);
-  }
-
-  /** Restores an endpoint without a trial request, because other evidence shows that the application responds. */
-  skipTrial(load: EndpointLoad, nowMs: number): void {
-    this.#outliers.recover(load, nowMs);
-  }
-
-  /** Whether `load` belongs to the service, and the service has another endpoint, a fallback or a region. */
-  hasOthers(load: EndpointLoad): boolean {
-    const isAlone = this.#byId.size < 2 && this.fallback === undefined && !this.spansRegions;
-    return !isAlone && this.#byId.get(load.endpoint.id) === load;
   }
 
   /** The short connect timeout in milliseconds. Only distant or dead machines exceed it. */
@@ -263,11 +263,18 @@ export class UpstreamService {
     return this.#quickLimits.handshakeTimeoutMs;
   }
 
-  /** Returns the limits of an attempt. An endpoint without an alternative gets the full connect timeout. */
-  limitsFor(load: EndpointLoad): AttemptLimits {
-    const isOnly = this.candidates.length < 2 || this.#settings.retryAttempts === 0;
+  /** Returns the limits of an attempt. An endpoint without an untried alternative gets the full connect timeout. */
+  limitsFor(load: EndpointLoad, choice = this.#whole, isRepeated = false): AttemptLimits {
+    const hasEqual =
+      choice.candidates.length > 1 ||
+      (choice.ejected.length > 0 &&
+        choice.ejected.some((other) => other !== load && other.health.state === "skipped"));
+    const isOnly = !hasEqual || isRepeated || this.#settings.retryAttempts === 0;
     const needsTime =
-      isOnly || load.isFar || this.imported !== undefined || load.ejection !== undefined;
+      isOnly ||
+      load.isFar ||
+      this.imported !== undefined ||
+      (load.ejection !== undefined && !this.waitsForBusy);
     return needsTime ? this.#settings : this.#quickLimits;
   }
 
@@ -284,7 +291,7 @@ export class UpstreamService {
   }
 
   /**
-   * Chooses the endpoint of an attempt. Call `begin` with it at once.
+   * Chooses an endpoint by the policy, or an ejected endpoint for a trial. Callers use `Selection`. Call `begin` with it at once.
    *
    * @param key identifies the client in hashing policies.
    * @param tried endpoints of earlier attempts, picked again only when no other is usable.
@@ -296,11 +303,12 @@ export class UpstreamService {
     key: number,
     tried: readonly EndpointLoad[],
     choice = this.#whole,
+    request: OutboundRequest = ANY_REQUEST,
   ): EndpointLoad | undefined {
-    this.reviewEjections(nowMs);
     const load = choice.pick(nowMs, random, key, tried);
-    if (this.isHashing && load && tried.length === 0) this.#outliers.recordHashKey(load, key);
-    return load;
+    if (choice.ejected.length === 0 || load === undefined || tried.length > 0) return load;
+    const owner = this.isHashing ? choice.ownerOf(key, random) : undefined;
+    return pickTrial(this.health, choice, { request, picked: load, owner, nowMs }) ?? load;
   }
 
   /**
@@ -317,26 +325,43 @@ export class UpstreamService {
   }
 
   /** Counts an attempt as in flight. Call it before connecting; exactly one `end` must follow. */
-  begin(load: EndpointLoad, nowMs: number): void {
+  begin(load: EndpointLoad, nowMs: number, attempt: JudgedAttempt = ANY_ATTEMPT): void {
+    this.health.began(load, attempt, nowMs);
     if (load.inFlight === 0) load.heardAtMs = nowMs;
     load.inFlight += 1;
     this.#scores.began(load);
     this.stats.begin();
     this.stats.of(load).begin();
-    if (load.isOnTrial) this.#outliers.trialBegan(load, nowMs);
   }
 
   /** Records that the application accepted a long-lived attempt, such as a TCP connection. */
-  answered(load: EndpointLoad, startedAtMs: number, nowMs: number): void {
-    load.answeredAtMs = nowMs;
+  answered(load: EndpointLoad, request: OutboundRequest, startedAtMs: number, nowMs: number): void {
     load.failuresInARow = 0;
-    this.#outliers.answered(load, startedAtMs, nowMs);
+    this.health.answered(load, request, startedAtMs, nowMs);
   }
 
-  /** Counts an attempt as failed before it ends, because its client stopped waiting for a silent endpoint. */
-  recordSilentAttempt(load: EndpointLoad, startedAtMs: number, nowMs: number): void {
-    this.#scores.ended(load, "failure", nowMs - startedAtMs, nowMs);
-    this.#outliers.failed(load, nowMs);
+  /** Applies an attempt's result to the endpoint's scores and health. A silent attempt is judged before it ends. */
+  judge(
+    load: EndpointLoad,
+    outcome: AttemptOutcome,
+    startedAtMs: number,
+    nowMs: number,
+    firstByteAtMs: number,
+    findings: AttemptFindings,
+  ): void {
+    const { verdict, request, cause = "errors" } = findings;
+    const scored = outcomeForBalancing(outcome, verdict);
+    const isAnswer = scored === outcome && (outcome === "success" || outcome === "client_error");
+    // `ReachabilityMonitor` reports connect failures.
+    const isEvidence =
+      verdict === "unanswered" ||
+      (scored === "failure" && verdict !== "slow" && cause !== "connect");
+    if (isAnswer) load.responded(nowMs);
+    else if (isEvidence) this.health.failed(load, request, cause, startedAtMs, nowMs);
+    this.#scores.ended(load, scored, Math.max(0, firstByteAtMs - startedAtMs), nowMs);
+    if (scored === "success") load.succeededAtMs = nowMs;
+    if (isAnswer) this.health.answered(load, request, startedAtMs, firstByteAtMs);
+    else if (isEvidence) this.health.judge(load, findings, nowMs);
   }
 
   /**
@@ -352,19 +377,12 @@ export class UpstreamService {
     respondedAtMs = nowMs,
     firstByteAtMs = respondedAtMs,
     choice = this.#whole,
-    verdict?: AttemptVerdict,
+    findings: AttemptFindings = ANY_ATTEMPT,
   ): void {
     invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
     load.inFlight -= 1;
-    const scored = outcomeForBalancing(outcome, verdict);
-    const isAnswer = scored === outcome && (outcome === "success" || outcome === "client_error");
-    if (isAnswer) load.responded(nowMs);
-    const firstByteMs = Math.max(0, firstByteAtMs - startedAtMs);
-    this.#scores.ended(load, scored, firstByteMs, nowMs);
-    choice.policies.ended(load, outcome, startedAtMs, firstByteMs);
-    if (scored === "success") load.succeededAtMs = nowMs;
-    if (isAnswer) this.#outliers.answered(load, startedAtMs, nowMs);
-    else if (scored === "failure" && verdict !== "slow") this.#outliers.failed(load, nowMs);
+    choice.policies.ended(load, outcome, startedAtMs, Math.max(0, firstByteAtMs - startedAtMs));
+    this.judge(load, outcome, startedAtMs, nowMs, firstByteAtMs, findings);
     const responseMs = Math.max(0, respondedAtMs - startedAtMs);
     // A stream may stay silent for a long time by design, so its latency says nothing about the endpoint.
     const isSilentStream = outcome !== "failure" && responseMs > MAX_MEASURED_MS;
@@ -387,7 +405,7 @@ export class UpstreamService {
     return this.#byId.get(id);
   }
 
-  /** Whether sticky sessions stay on this endpoint. Failed requests do not move them: one client may be the cause. */
+  /** Whether sticky sessions can stay on this endpoint. `ServiceHealth.endsSessions` decides about failed requests. */
   takesSessions(load: EndpointLoad): boolean {
     const { endpoint, isUnreachable, keepsSessions } = load;
     const { state } = endpoint;
@@ -438,11 +456,8 @@ export class UpstreamService {
   #loadFor(endpoint: Endpoint, former: EndpointLoad | undefined): EndpointLoad {
     if (former?.endpoint.registrationId === endpoint.registrationId) {
       // The endpoint became healthy again, which supersedes this agent's earlier ejection.
-      if (former.endpoint.state === "unhealthy" && endpoint.state === "healthy") {
-        former.ejection = undefined;
-        former.isOnTrial = false;
-        former.isUnproven = false;
-      }
+      if (former.endpoint.state === "unhealthy" && endpoint.state === "healthy")
+        this.health.forget(former);
       former.endpoint = endpoint;
       return former;
     }

@@ -31,6 +31,8 @@ export interface MeteredConnection {
    * sent nothing.
    */
   readonly isAnswered: boolean;
+  /** Whether the client has sent the latest bytes. Default: `false`. */
+  readonly awaitsReply?: boolean;
   /** Whether the instance's agent expected HTTP, and rejected the client's protocol. */
   readonly isProtocolMismatch?: boolean;
   readonly closeEvent: CloseEvent | undefined;
@@ -40,6 +42,7 @@ export class ConnectionMeter implements MeteredConnection {
   sentBytes = 0;
   receivedBytes = 0;
   isAsked = false;
+  awaitsReply = false;
   closeEvent: CloseEvent | undefined;
   /** Called once, when the instance has sent more than a greeting. */
   onReply: (() => void) | undefined;
@@ -54,10 +57,12 @@ export class ConnectionMeter implements MeteredConnection {
     if (this.sentBytes === 0 && isCancelRequest(bytes)) this.#hasReplied = true;
     this.sentBytes += bytes.length;
     this.isAsked ||= bytes.length > 0;
+    this.awaitsReply = true;
   }
 
   received(bytes: Uint8Array): void {
     this.receivedBytes += bytes.length;
+    this.awaitsReply = false;
     if (this.#hasReplied || bytes.length === 0) return;
     this.#hasGreeted = true;
     this.#hasReplied = this.isAsked || this.receivedBytes > MAX_GREETING_BYTES;

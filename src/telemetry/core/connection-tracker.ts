@@ -1,6 +1,19 @@
 import { type CloseReason, type ConnectionCounts, NO_CONNECTIONS } from "./connection-counts.ts";
 import type { MeteredConnection } from "./connection-meter.ts";
 
+interface EstablishedCounts {
+  /** The number of open connections. */
+  readonly count: number;
+  /** The bytes that the instance has sent, also on connections that have closed. */
+  readonly repliedBytes: number;
+  /** Whether an open connection, or the one that closed last, has got no reply to its latest bytes. */
+  readonly hasUnanswered: boolean;
+}
+
+function isEstablished({ isAsked, isAnswered }: MeteredConnection): boolean {
+  return isAsked && isAnswered;
+}
+
 /** Counts the connections to a service or an instance. It samples open connections on demand, so relaying bytes costs nothing here. */
 export class ConnectionTracker {
   readonly #open = new Set<MeteredConnection>();
@@ -8,6 +21,8 @@ export class ConnectionTracker {
   #opened = 0;
   #closedSentBytes = 0;
   #closedReceivedBytes = 0;
+  #closedRepliedBytes = 0;
+  #wasLastUnanswered = false;
 
   opened(connection: MeteredConnection): void {
     this.#open.add(connection);
@@ -19,6 +34,19 @@ export class ConnectionTracker {
     this.#closed[reason] += 1;
     this.#closedSentBytes += connection.sentBytes;
     this.#closedReceivedBytes += connection.receivedBytes;
+    if (!isEstablished(connection)) return;
+    this.#closedRepliedBytes += connection.receivedBytes;
+    this.#wasLastUnanswered = connection.awaitsReply === true;
+  }
+
+  /** Describes the connections on which the instance has replied at least once. */
+  established(): EstablishedCounts {
+    const open = [...this.#open].filter(isEstablished);
+    return {
+      count: open.length,
+      repliedBytes: open.reduce((sum, one) => sum + one.receivedBytes, this.#closedRepliedBytes),
+      hasUnanswered: this.#wasLastUnanswered || open.some(({ awaitsReply }) => awaitsReply),
+    };
   }
 
   /** Returns the totals since the start, including the bytes of connections that are still open. */

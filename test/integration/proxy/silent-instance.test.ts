@@ -14,7 +14,7 @@ async function pass(ms: number): Promise<void> {
 }
 
 test.each(["http1", "tcp"] as const)(
-  "a frozen primary instance is ejected when clients close their unanswered %s connections",
+  "clients that close their unanswered %s connections count against a frozen primary, but do not move its traffic at once",
   async (protocol) => {
     let isFrozen = false;
     const serve = (socket: Socket) => socket.on("data", () => isFrozen || socket.write(RESPONSE));
@@ -41,6 +41,7 @@ test.each(["http1", "tcp"] as const)(
     await waitUntil(() => expect(proxy.service.candidates[0]?.failuresInARow).toBe(4));
     await pass(150);
     clients[0]?.destroy();
-    await waitUntil(() => expect(proxy.service.candidates[0]?.endpoint.id).toBe("db-1"));
+    await waitUntil(() => expect(proxy.service.loadOf("db-0")?.failuresInARow).toBe(5));
+    expect(proxy.service.candidates[0]?.endpoint.id).toBe("db-0");
   },
 );

@@ -267,7 +267,7 @@ test("TCP connections use a top-level fallback only while the service has no ins
   const tcp = `tcp: [{ listen: "${listen}", service: orders }]`;
   await anAgent(mesh.address, `subscribe: [orders, readonly]\n${tcp}`);
   const ask = async () => (await sendRoutedHttp1(listen, "/")).body;
-  await waitUntil(async () => expect(await ask()).toBe("spare"));
+  expect(await ask()).toBe("spare");
   await mesh.instance("main");
   await waitUntil(async () => expect(await ask()).toBe("main"));
 });

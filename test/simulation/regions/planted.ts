@@ -3,8 +3,8 @@ import { Imports } from "../../../src/apps/control-plane/regions/imports.ts";
 import { Regions } from "../../../src/apps/control-plane/regions/regions.ts";
 import { ForeignDrain } from "../../../src/proxy/core/foreign-drain.ts";
 import { RequestFailover } from "../../../src/proxy/failover/request-failover.ts";
-import { UnreachableEjector } from "../../../src/proxy/upstream/ejections.ts";
-import { UpstreamService } from "../../../src/proxy/upstream/upstream-service.ts";
+import { ServiceHealth } from "../../../src/proxy/health/core/service-health.ts";
+import { ReachabilityMonitor } from "../../../src/proxy/health/reachability.ts";
 import { type PlantedFault, patchMember } from "../breaks.ts";
 import type { Guarantee } from "./stage.ts";
 
@@ -15,7 +15,7 @@ export const PLANTED_REGION_FAULTS: Readonly<
   /** An agent never gives a recovered instance a trial request. */
   "no-return": {
     guarantee: 1,
-    plant: () => patchMember(UpstreamService.prototype, "offerTrial", () => undefined),
+    plant: () => patchMember(ServiceHealth.prototype, "connected", () => undefined),
   },
   /** A request uses up its attempts on the dead local instances. */
   "few-attempts": {
@@ -25,7 +25,7 @@ export const PLANTED_REGION_FAULTS: Readonly<
   /** An agent does not probe instances that leave requests unanswered. */
   "no-suspicion": {
     guarantee: 2,
-    plant: () => patchMember(UnreachableEjector.prototype, "suspected", () => undefined),
+    plant: () => patchMember(ReachabilityMonitor.prototype, "suspected", () => undefined),
   },
   /** A drain ignores the requests from other regions. */
   "foreign-in-flight": {

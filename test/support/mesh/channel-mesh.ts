@@ -5,6 +5,12 @@ import {
 } from "../../../src/apps/library/io/grpc/mesh-scheme.ts";
 import type { PolicyName } from "../../../src/balancing/core/policy.ts";
 import { ChannelBalancer } from "../../../src/proxy/upstream/channel-balancer.ts";
+import type {
+  CallPick,
+  ChannelCall,
+  ChannelEndpoint,
+  ChannelService,
+} from "../../../src/proxy/upstream/channel-balancing.ts";
 import { ServiceTable } from "../../../src/proxy/upstream/service-table.ts";
 import type { UpstreamService } from "../../../src/proxy/upstream/upstream-service.ts";
 import type { Endpoint } from "../../../src/shared/core/endpoint.ts";
@@ -94,4 +100,15 @@ export class FakeChannelMesh {
     const loads = [...upstream.loads, ...upstream.retired];
     return Object.fromEntries(loads.map((load) => [load.endpoint.id, load.inFlight]));
   }
+}
+
+export function aCall(service: ChannelService | undefined, header = (): string => ""): ChannelCall {
+  if (service === undefined) throw new Error("the channel is not open");
+  return service.call({ host: "orders", path: "/shop.Orders/Get", header });
+}
+
+export function pickFor(call: ChannelCall, unready: readonly ChannelEndpoint[] = []): CallPick {
+  const picked = call.pick(unready);
+  if (typeof picked === "string") throw new Error(`the pick's result is ${picked}`);
+  return picked;
 }

@@ -1,3 +1,9 @@
+import {
+  type EndpointHealth,
+  type FailureCause,
+  nextHealth,
+  SERVING,
+} from "../../../src/balancing/core/endpoint-health.ts";
 import { EndpointLoad } from "../../../src/balancing/core/endpoint-load.ts";
 import { EndpointScorer } from "../../../src/balancing/core/scorekeeper.ts";
 import type { Endpoint } from "../../../src/shared/core/endpoint.ts";
@@ -40,4 +46,8 @@ export function scorekeeperOf(loads: readonly EndpointLoad[]): EndpointScorer {
   const scores = new EndpointScorer();
   scores.update(loads);
   return scores;
+}
+
+export function failedHealth(cause: FailureCause, why: string, sinceMs: number): EndpointHealth {
+  return nextHealth(SERVING, { type: "failed", cause, why }, sinceMs);
 }

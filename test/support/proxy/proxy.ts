@@ -14,7 +14,7 @@ import { SessionAffinity } from "../../../src/proxy/request/sessions.ts";
 import { AccessLog } from "../../../src/proxy/telemetry/access-log.ts";
 import { AllowedSockets } from "../../../src/proxy/upstream/allowed-sockets.ts";
 import { poolKey } from "../../../src/proxy/upstream/attempt-target.ts";
-import { UnreachableEjector } from "../../../src/proxy/upstream/ejections.ts";
+import { ReachabilityMonitor } from "../../../src/proxy/health/reachability.ts";
 import {
   type ServiceSettings,
   UpstreamService,
@@ -89,7 +89,7 @@ export async function startProxy(
   const accessLines: object[] = [];
   const random = seededRandom(7);
   const pools = new EndpointPools(identity);
-  const ejections = new UnreachableEjector({
+  const ejections = new ReachabilityMonitor({
     clock: systemClock,
     random,
     prober: tcpProber,

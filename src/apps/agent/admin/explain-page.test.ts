@@ -61,7 +61,7 @@ test("the traffic page counts attempts per endpoint and per service", () => {
   if (first === undefined) throw new Error("an endpoint was expected");
   upstream.begin(first, 0);
   upstream.end(first, "failure", 0, 0.3);
-  upstream.eject(first, { why: "refused", sinceMs: 0 });
+  upstream.health.refused(first, "refused", 0);
   const { services } = trafficPage([...table.entries()], clock.nowMs());
   const once = { inFlight: 0, begun: 1, succeeded: 0, failed: 1, latencyCounts: [0, 1] };
   expect(services).toMatchObject([
@@ -96,11 +96,11 @@ test("the explain page shows that a service's only endpoint gets no requests whi
   const { table, clock, watch } = startOrdersWatch();
   table.apply(aSnapshot([ENDPOINT_A]), TEST_EPOCH);
   const upstream = upstreamOf(table);
-  for (const load of upstream.loads) upstream.eject(load, { why: "refused", sinceMs: 0 });
+  for (const load of upstream.loads) upstream.health.refused(load, "refused", 0);
   const explained = () =>
     explainPage(requireKnownService(table.entries(), NAME), undefined, watch.state, clock.nowMs());
   expect(explained().endpoints).toMatchObject([{ probability: 1 }]);
-  upstream.fallback = () => [new EndpointLoad(ENDPOINT_B)];
+  upstream.diversions.began(undefined, new EndpointLoad(ENDPOINT_B), "default/archive", 0);
   expect(explained().endpoints).toMatchObject([
     { probability: 0, reason: { why: "refused; a Route sends its requests to another service" } },
   ]);

@@ -60,7 +60,7 @@ export function agentMetrics(input: MetricsInput): MetricFamily[] {
   const text = new MetricsBuilder();
   const services = [...input.services];
   // Clears expired ejections, which would otherwise remain while there is no traffic.
-  for (const { upstream } of services) upstream.reviewEjections(input.nowMs);
+  for (const { upstream } of services) upstream.health.review(input.nowMs);
   text.gauge("weir_agent_build_info", "Always 1; the version is a label.", [
     { labels: { version: input.version }, value: 1 },
   ]);

@@ -100,10 +100,12 @@ export class ComposeDeploys {
     for (const { config } of proxies.all)
       for (const called of proxies.calledBy(config.program))
         if (
-          called.heldCount > 0 &&
+          called.waiting.size > 0 &&
           this.#blocksReplacement(config.program, called.key, isAgentStopping)
         )
-          called.holdGeneration += 1;
+          called.waiting.fail(
+            `the last instance of ${called.key} cannot be replaced until this caller or its agent has stopped`,
+          );
   }
 
   #pause(project: string, group: readonly ManagedContainer[]): void {

@@ -78,7 +78,7 @@ export class ServiceProxy implements ProgramSummary {
     else this.#pausedKeys.add(key);
     if (this.running === undefined) return;
     const { plane, instances } = this.running.application.proxy;
-    plane.path.pauses.areIgnored = this.#pausedKeys.size > 0;
+    plane.setPaused(this.#pausedKeys.size > 0);
     instances.setPause(key, id);
   }
 
@@ -171,7 +171,7 @@ export class ServiceProxies {
   calledBy(service: ServiceKey): UpstreamService[] {
     const table = this.#proxies.get(service)?.running?.application.proxy.plane.table;
     return [...(table?.upstreams() ?? [])].filter(
-      ({ stats, heldCount }) => stats.begun + heldCount > 0,
+      ({ stats, waiting }) => stats.begun + waiting.size > 0,
     );
   }
 

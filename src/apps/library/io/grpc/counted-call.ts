@@ -1,10 +1,6 @@
 import { status as Code, experimental, type Metadata, type StatusObject } from "@grpc/grpc-js";
 import { resultOfGrpcCode } from "../../../../proxy/core/outcome.ts";
-import type {
-  CallRequest,
-  CallRoute,
-  ChannelService,
-} from "../../../../proxy/upstream/channel-balancing.ts";
+import type { ChannelCall, ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
 import {
   NO_INSTANCE_RESULT,
   parseRefusalCause,
@@ -16,20 +12,16 @@ import { REFUSED_CODE } from "./refused-calls.ts";
 
 /** Records a call once, with the status that the application receives after gRPC's retries. */
 export class CallStatsFilter extends experimental.BaseFilter {
-  /** The endpoint of the call's last attempt. */
-  endpointId = "";
-  readonly request: CallRequest;
-  readonly route: CallRoute | undefined;
+  readonly #call: ChannelCall;
   readonly #service: ChannelService;
   readonly #beganAtMs: number;
   #respondedAtMs: number | undefined;
   #hasMessage = false;
 
-  constructor(service: ChannelService, request: CallRequest, route: CallRoute | undefined) {
+  constructor(service: ChannelService, call: ChannelCall) {
     super();
-    this.route = route;
+    this.#call = call;
     this.#service = service;
-    this.request = request;
     this.#beganAtMs = service.nowMs();
   }
 
@@ -50,8 +42,7 @@ export class CallStatsFilter extends experimental.BaseFilter {
   override receiveTrailers(last: StatusObject): StatusObject {
     const status = last.code === REFUSED_CODE ? { ...last, code: Code.UNAVAILABLE } : last;
     const latencyMs = (this.#respondedAtMs ?? this.#service.nowMs()) - this.#beganAtMs;
-    const ended = { request: this.request, endpointId: this.endpointId, latencyMs };
-    this.#service.callEnded({ ...ended, result: this.#resultOf(status) }, this.route);
+    this.#call.ended(this.#resultOf(status), latencyMs);
     return status;
   }
 
@@ -63,6 +54,8 @@ export class CallStatsFilter extends experimental.BaseFilter {
     // A status that the gRPC client generated locally has no metadata.
     const isOwn = metadata.get("content-type").length === 0 && this.#respondedAtMs === undefined;
     if (!isOwn || code !== Code.UNAVAILABLE) return resultOfGrpcCode(code);
-    return this.endpointId === "" ? NO_INSTANCE_RESULT : { outcome: "no_response", cause: "reset" };
+    return this.#call.endpointId === ""
+      ? NO_INSTANCE_RESULT
+      : { outcome: "no_response", cause: "reset" };
   }
 }

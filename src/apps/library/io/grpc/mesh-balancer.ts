@@ -132,11 +132,12 @@ export class MeshBalancer implements experimental.LoadBalancer {
     let isConnecting = false;
     for (const [endpoint, leaf] of this.#leaves) {
       const state = leaf.getConnectivityState();
-      if (endpoint.spansRegions) reportState(endpoint, state);
+      reportState(endpoint, state);
       if (state === State.READY) continue;
       unready.push(endpoint);
       if (state === State.TRANSIENT_FAILURE || !endpoint.isWanted) continue;
-      isConnecting ||= !endpoint.isDown;
+      // A slow connection is no failure, so calls that have no other endpoint keep waiting for it.
+      isConnecting ||= !(endpoint.isDown && endpoint.spansRegions);
       if (state === State.IDLE) idle.push(endpoint);
     }
     const leaves = this.#leaves;

@@ -6,10 +6,8 @@ import {
   type StatusObject,
 } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import type {
-  ChannelEndpoint,
-  ChannelService,
-} from "../../../../proxy/upstream/channel-balancing.ts";
+import { outcomeOfHttpStatus } from "../../../../proxy/core/outcome.ts";
+import type { CallAttempt, ChannelEndpoint } from "../../../../proxy/upstream/channel-balancing.ts";
 import { MeshCall } from "./mesh-call.ts";
 
 type Subchannel = MeshCall["subchannel"];
@@ -36,21 +34,23 @@ class Stage {
       get isLeaving() {
         return stage.isLeaving;
       },
-      begin: () => {
-        this.told.push("begin");
-        return this.nowMs;
-      },
       track: () => () => undefined,
-      refusedByMesh: () => undefined,
-      failed: (...failure) => void this.failures.push(failure),
-      reported: ({ inFlight }) => {
-        this.told.push(`${inFlight} in flight`);
-      },
-      end: (outcome, beganAtMs, respondedAtMs) => {
-        this.told.push(`${outcome} ${beganAtMs} ${respondedAtMs}`);
-      },
     };
-    const service = { nowMs: () => this.nowMs } satisfies Partial<ChannelService>;
+    const begin = (): CallAttempt => {
+      this.told.push("begin");
+      const beganAtMs = this.nowMs;
+      let respondedAtMs: number | undefined;
+      return {
+        reported: () => undefined,
+        responseBegan: () => {
+          respondedAtMs = this.nowMs;
+        },
+        end: (_end, status, refusedBy) => {
+          if (status >= 500) this.failures.push([status, refusedBy]);
+          this.told.push(`${outcomeOfHttpStatus(status)} ${beganAtMs} ${respondedAtMs}`);
+        },
+      };
+    };
     const real = {
       createCall: (_metadata: Metadata, _host: string, _method: string, listener: CallListener) => {
         this.listener = listener;
@@ -60,12 +60,7 @@ class Stage {
       getConnectivityState: () => State.READY,
       getRealSubchannel: () => real,
     };
-    return new MeshCall(
-      service as unknown as ChannelService,
-      endpoint,
-      subchannel as unknown as Subchannel,
-      false,
-    );
+    return new MeshCall({ endpoint, begin }, subchannel as unknown as Subchannel, false);
   }
 
   /** Starts a picked call, as gRPC does once the call's credentials are available. */

@@ -9,15 +9,14 @@ import {
   GRPC_LOAD_REPORT_TRAILER,
 } from "../../../../balancing/binary-orca-report.ts";
 import { httpStatusOfGrpcCode } from "../../../../proxy/core/grpc-status.ts";
-import { outcomeOfGrpcCode } from "../../../../proxy/core/outcome.ts";
+import type { AttemptEndReason } from "../../../../proxy/core/outcome.ts";
 import { REFUSED_STREAM } from "../../../../proxy/http2/frames.ts";
 import type {
-  CallRequest,
+  CallAttempt,
+  CallPick,
   CallRoute,
   ChannelEndpoint,
-  ChannelService,
 } from "../../../../proxy/upstream/channel-balancing.ts";
-import type { AttemptOutcome } from "../../../../shared/core/attempt-outcome.ts";
 import { REFUSED_BY_HEADER } from "../../../../shared/core/request-outcome.ts";
 import { type CallListener, GrpcResponseBuffer } from "./mesh-answer.ts";
 import { RoutedCallAttempt } from "./mesh-rule.ts";
@@ -28,6 +27,13 @@ type RealSubchannel = ReturnType<Subchannel["getRealSubchannel"]>;
 
 /** Shared by all clients in the process, since a path identifies the same method for every client. */
 const answers = new GrpcResponseBuffer();
+
+/** The statuses that the gRPC client generates itself, and that therefore show no response of the endpoint. */
+const OWN_ENDS: { readonly [code in Code]?: AttemptEndReason } = {
+  [Code.CANCELLED]: "client-gone",
+  [Code.DEADLINE_EXCEEDED]: "timed-out",
+  [Code.UNAVAILABLE]: "reset",
+};
 
 /** The calls picked in the current event loop turn, which may not have started yet. */
 let picked: MeshCall[] = [];
@@ -53,42 +59,30 @@ export class MeshCall implements experimental.PickResult {
   readonly pickResultType = experimental.PickResultType.COMPLETE;
   readonly subchannel: Subchannel;
   readonly status = null;
-  readonly #service: ChannelService;
+  readonly #pick: CallPick;
   readonly #endpoint: ChannelEndpoint;
-  /** When the call began to count as in flight; `undefined` while it does not count. */
-  #beganAtMs: number | undefined;
-  #respondedAtMs: number | undefined;
+  /** Set while the call counts as in flight. */
+  #attempt: CallAttempt | undefined;
   readonly #retries: boolean;
-  readonly #route: CallRoute | undefined;
   readonly #ruled: RoutedCallAttempt | undefined;
-  readonly #request: CallRequest | undefined;
   #isStarted = false;
   #untrack: (() => void) | undefined;
 
   /** @param retries whether the call is retried if it ends with UNAVAILABLE */
-  constructor(
-    service: ChannelService,
-    endpoint: ChannelEndpoint,
-    subchannel: Subchannel,
-    retries: boolean,
-    route?: CallRoute,
-    request?: CallRequest,
-  ) {
-    this.#request = request;
-    this.#service = service;
+  constructor(pick: CallPick, subchannel: Subchannel, retries: boolean, route?: CallRoute) {
+    this.#pick = pick;
     this.#retries = retries || route?.decision.handling.retries?.on !== undefined;
-    this.#route = route;
     this.#ruled = route && new RoutedCallAttempt(route);
-    this.#endpoint = endpoint;
+    this.#endpoint = pick.endpoint;
     this.subchannel = this.#overseen(subchannel);
     if (this.#ruled?.isSent === false) return;
-    this.#beganAtMs = endpoint.begin();
+    this.#attempt = pick.begin();
     if (picked.push(this) === 1) setImmediate(endTurn);
   }
 
   readonly onCallStarted = (): void => {
     this.#isStarted = true;
-    if (this.#ruled?.isSent !== false) this.#beganAtMs ??= this.#endpoint.begin();
+    if (this.#ruled?.isSent !== false) this.#attempt ??= this.#pick.begin();
   };
 
   /** An arrow function, because gRPC calls it without `this`. */
@@ -96,25 +90,17 @@ export class MeshCall implements experimental.PickResult {
 
   /** Stops counting the call if it has not started. Called at the end of the event loop turn of its pick. */
   release(): void {
-    if (!this.#isStarted) this.#end("cancelled");
+    if (!this.#isStarted) this.#endWith(Code.CANCELLED);
   }
 
-  #endWith(code: Code, trailers?: Metadata): void {
-    const outcome = outcomeOfGrpcCode(code);
-    if (outcome === "failure" && this.#beganAtMs !== undefined)
-      this.#endpoint.failed?.(
-        httpStatusOfGrpcCode(code),
-        trailers?.get(REFUSED_BY_HEADER)[0]?.toString(),
-      );
-    this.#end(outcome);
-  }
-
-  #end(outcome: AttemptOutcome): void {
-    const beganAtMs = this.#beganAtMs;
-    if (beganAtMs === undefined) return;
-    this.#beganAtMs = undefined;
-    if (this.#route === undefined) this.#endpoint.end(outcome, beganAtMs, this.#respondedAtMs);
-    else this.#route.end(this.#endpoint, outcome, beganAtMs, this.#respondedAtMs);
+  #endWith(code: Code, trailers?: Metadata, isRefused = false): void {
+    const attempt = this.#attempt;
+    this.#attempt = undefined;
+    attempt?.end(
+      isRefused ? "refused" : (OWN_ENDS[code] ?? "responded"),
+      httpStatusOfGrpcCode(code),
+      trailers?.get(REFUSED_BY_HEADER)[0]?.toString(),
+    );
   }
 
   /**
@@ -155,16 +141,14 @@ export class MeshCall implements experimental.PickResult {
   #readReport(trailers: Metadata): void {
     const [report] = trailers.get(GRPC_LOAD_REPORT_TRAILER);
     const read = report instanceof Buffer ? decodeOrcaReport(report) : undefined;
-    if (read === undefined) return;
-    if (this.#route === undefined) this.#endpoint.reported(read);
-    else this.#route.reported(this.#endpoint, read);
+    if (read !== undefined) this.#attempt?.reported(read);
   }
 
   #listening(method: string, caller: CallListener): CallListener {
     const listener = this.#retries ? answers.hold(method, caller) : caller;
     return {
       onReceiveMetadata: (metadata) => {
-        this.#respondedAtMs = this.#service.nowMs();
+        this.#attempt?.responseBegan();
         listener.onReceiveMetadata(metadata);
       },
       onReceiveMessage: (message: unknown) => listener.onReceiveMessage(message),
@@ -172,15 +156,9 @@ export class MeshCall implements experimental.PickResult {
         this.#untrack?.();
         this.#readReport(status.metadata);
         // End the call here too. gRPC does not invoke `onCallEnded` if it starts a call that it has already failed.
-        const outcome = outcomeOfGrpcCode(status.code);
-        const isCounted = this.#beganAtMs !== undefined && outcome === "client_error";
-        this.#endWith(status.code, status.metadata);
-        if (isCounted && status.metadata.get(REFUSED_BY_HEADER).length > 0)
-          this.#endpoint.refusedByMesh();
-        const refused = status.rstCode === REFUSED_STREAM ? this.#request : undefined;
-        if (refused !== undefined) this.#service.streamRefused(this.#endpoint, refused);
-        const isRetried = refused !== undefined && this.#endpoint.spansRegions;
-        listener.onReceiveStatus(isRetried ? { ...status, code: REFUSED_CODE } : status);
+        const isRefused = status.rstCode === REFUSED_STREAM;
+        this.#endWith(status.code, status.metadata, isRefused);
+        listener.onReceiveStatus(isRefused ? { ...status, code: REFUSED_CODE } : status);
       },
     };
   }

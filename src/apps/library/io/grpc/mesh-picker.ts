@@ -1,6 +1,5 @@
 import { status as Code, experimental, Metadata, connectivityState as State } from "@grpc/grpc-js";
 import type {
-  CallRoute,
   ChannelEndpoint,
   ChannelService,
 } from "../../../../proxy/upstream/channel-balancing.ts";
@@ -19,7 +18,8 @@ export interface ConnectionSnapshot {
   readonly lastError: string;
 }
 
-const NOTHING_TRIED: readonly ChannelEndpoint[] = [];
+/** Describes a call that did not pass through the config selector. */
+const UNKNOWN_REQUEST = { host: "", path: "", header: (): string => "" };
 
 const QUEUED: experimental.PickResult = {
   pickResultType: experimental.PickResultType.QUEUE,
@@ -45,54 +45,20 @@ export class MeshPicker implements experimental.Picker {
   }
 
   pick(args: experimental.PickArgs): experimental.PickResult {
-    const { route, request } = callFromPickArgs(args) ?? {};
-    const foreign = request && this.#service.pickForeign(this.#connections.unready, request, route);
-    if (foreign === "wait") return QUEUED;
-    if (foreign !== undefined) return this.#call(foreign, args, route) ?? this.#noneReady();
-    if (route !== undefined) return this.#pickByRule(route, args);
-    const first = this.#service.pick(NOTHING_TRIED, request);
-    if (first === undefined)
-      return this.#service.isHolding ? QUEUED : refusal(this.#service.whyEmpty(), false);
-    return this.#call(first, args) ?? this.#pickAmongReady(args) ?? this.#noneReady();
-  }
-
-  /** Waits while the chosen backend is connecting. If that backend is down, the call may use another backend. */
-  #pickByRule(route: CallRoute, args: experimental.PickArgs): experimental.PickResult {
-    const { redirect } = route.decision;
+    const call = callFromPickArgs(args) ?? this.#service.call(UNKNOWN_REQUEST);
+    const { leaves, unready } = this.#connections;
+    const picked = call.pick(unready);
+    const { route } = call;
+    const redirect = route?.decision.redirect;
     if (redirect !== undefined) return refusal(`Moved to ${redirect.location}`, true);
-    if (route.isWaiting) return QUEUED;
-    const { leaves, unready } = this.#connections;
-    const call = (endpoint: ChannelEndpoint | undefined) =>
-      endpoint && this.#call(endpoint, args, route);
-    const first = route.pick(NOTHING_TRIED, true);
-    if (first === undefined) return route.isHolding ? QUEUED : refusal(route.whyEmpty(), false);
-    const ready = call(first) ?? call(route.pick(unready, false));
-    if (ready !== undefined) return ready;
-    if (leaves.get(first)?.getConnectivityState() === State.CONNECTING && !first.isDown)
-      return QUEUED;
-    return call(route.pick(unready, true)) ?? this.#noneReady();
-  }
-
-  #pickAmongReady(args: experimental.PickArgs): experimental.PickResult | undefined {
-    const { leaves, unready } = this.#connections;
-    if (unready.length === leaves.size) return undefined;
-    const other = this.#service.pick(unready, callFromPickArgs(args)?.request);
-    return other === undefined ? undefined : this.#call(other, args);
-  }
-
-  /** Creates a call on the endpoint's connection. Returns `undefined` if that connection is not ready. */
-  #call(
-    endpoint: ChannelEndpoint,
-    args: experimental.PickArgs,
-    route?: CallRoute,
-  ): experimental.PickResult | undefined {
-    const leaf = this.#connections.leaves.get(endpoint);
-    if (leaf?.getConnectivityState() !== State.READY) return undefined;
+    if (picked === "wait") return QUEUED;
+    if (picked === "fail") return refusal(call.whyEmpty(), false);
+    if (picked === "unconnected") return this.#noneReady();
+    const leaf = leaves.get(picked.endpoint);
+    if (leaf?.getConnectivityState() !== State.READY) return this.#noneReady();
     const { subchannel } = leaf.getPicker().pick(args);
-    if (subchannel === null) return undefined;
-    const call = callFromPickArgs(args);
-    if (call !== undefined) call.endpointId = endpoint.id;
-    return new MeshCall(this.#service, endpoint, subchannel, this.#retries, route, call?.request);
+    if (subchannel === null) return this.#noneReady();
+    return new MeshCall(picked, subchannel, this.#retries, route);
   }
 
   #noneReady(): experimental.PickResult {

@@ -1,6 +1,6 @@
 import { status as Code, type experimental, type MethodConfig } from "@grpc/grpc-js";
 import { grpcCodeOfHttpStatus } from "../../../../proxy/core/grpc-status.ts";
-import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
+import type { ChannelCall, ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
 import type { RequestHandling } from "../../../../routing/core/service-rules.ts";
 import { CallStatsFilter } from "./counted-call.ts";
 import { MIN_RETRY_BACKOFF } from "./mesh-service-config.ts";
@@ -16,7 +16,7 @@ type PickInformation = experimental.PickArgs["extraPickInfo"] & { call?: never }
 
 export function callFromPickArgs({
   extraPickInfo,
-}: experimental.PickArgs): CallStatsFilter | undefined {
+}: experimental.PickArgs): ChannelCall | undefined {
   return (extraPickInfo as PickInformation | undefined)?.call;
 }
 
@@ -35,13 +35,13 @@ export function meshConfigSelector(
       const own = byPath.get(path) ?? withRefusalRetries(configOf(path, configs));
       if (byPath.size < MAX_METHODS) byPath.set(path, own);
       const header = (name: string): string => metadata.get(name).join(", ");
-      const route = service.route({ method: "POST", host, header }, path);
-      const call = new CallStatsFilter(service, { path, header }, route);
+      const call = service.call({ host, path, header });
+      const { route } = call;
       return {
         methodConfig: route === undefined ? own : withHandling(own, route.decision.handling),
         pickInformation: { call } as PickInformation,
         status: Code.OK,
-        dynamicFilterFactories: [call],
+        dynamicFilterFactories: [new CallStatsFilter(service, call)],
       };
     },
     unref: () => undefined,

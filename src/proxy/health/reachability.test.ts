@@ -7,8 +7,9 @@ import { POLICY_NAMES, type PolicyName } from "../../balancing/core/policy.ts";
 import { SOURCE_ADDRESS_LABEL } from "../../shared/core/agent-labels.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { ProbeResult } from "../../shared/probe/prober.ts";
-import { TRIAL_WAIT_MS, UnreachableEjector } from "./ejections.ts";
-import { UpstreamService } from "./upstream-service.ts";
+import { UpstreamService } from "../upstream/upstream-service.ts";
+import { ANY_ATTEMPT } from "./core/service-health.ts";
+import { ReachabilityMonitor, TRIAL_WAIT_MS } from "./reachability.ts";
 
 /** Creates a service with one endpoint per letter of `ids`. The test controls which endpoints accept connections. */
 function serviceOf(ids: string, policy: PolicyName = "random") {
@@ -26,7 +27,7 @@ function serviceOf(ids: string, policy: PolicyName = "random") {
   const alive = new Map<number, number>();
   const probed: number[] = [];
   const retired: string[] = [];
-  const ejections = new UnreachableEjector({
+  const ejections = new ReachabilityMonitor({
     clock,
     retirePool: (key) => retired.push(key),
     random: () => 0,
@@ -180,7 +181,7 @@ test.each([
     const { service, load } = serviceOf("ab").suspect("a");
     for (let i = 0; i < 6; i++) {
       service.begin(load, 0);
-      service.end(load, "failure", 0, 1, 1, 1, undefined, excuse);
+      service.end(load, "failure", 0, 1, 1, 1, undefined, { ...ANY_ATTEMPT, verdict: excuse });
     }
     expect([service.stats.ejections, load.failuresInARow]).toEqual([ejections, 6]);
   },

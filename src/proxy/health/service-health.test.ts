@@ -8,8 +8,8 @@ import { POLICY_NAMES, type PolicyName } from "../../balancing/core/policy.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { mix32 } from "../../shared/core/hash.ts";
 import { serviceKey } from "../../shared/core/names.ts";
-import { ONE_CLIENT_EJECT_AFTER, REQUESTS_PER_TRIAL } from "./outliers.ts";
-import { UpstreamService } from "./upstream-service.ts";
+import { UpstreamService } from "../upstream/upstream-service.ts";
+import { REQUESTS_PER_TRIAL } from "./core/trial-schedule.ts";
 
 const SETTINGS = {
   connectTimeoutMs: 1_000,
@@ -58,7 +58,11 @@ function serviceWith(
     return failed;
   };
   const used = () => service.candidates.map(({ endpoint }) => endpoint.id);
-  return { service, send, begin, used };
+  /** Sends requests at three moments, so that their failures are lasting evidence. */
+  const sendLasting = (requests: number): void => {
+    for (const atMs of [0, 1_001, 2_002]) send(requests, atMs, "failure", requests);
+  };
+  return { service, send, sendLasting, begin, used };
 }
 
 const firstIds = (count: number): string[] => Array.from({ length: count }, (_, i) => `e${i}`);
@@ -135,68 +139,50 @@ const LAYOUTS = POLICY_NAMES.flatMap((policy) => [1, 3, 12].map((count) => ({ po
 test.each(LAYOUTS)(
   "with the policy $policy, an idle backup endpoint takes over from $count failing primaries",
   (layout) => {
-    const { send, used } = serviceWith(layout.count + 1, firstIds(layout.count), layout.policy, 1);
-    send(500, 0, "failure", 500);
+    const { send, sendLasting, used } = serviceWith(
+      layout.count + 1,
+      firstIds(layout.count),
+      layout.policy,
+      1,
+    );
+    expect(send(500, -1, "failure", 500), "a burst stays at the primaries").toBe(500);
+    sendLasting(500);
     expect(used()).toEqual([`e${layout.count}`]);
   },
 );
 
-test("a hanging primary gets one trial request, and is restored when that request succeeds", () => {
-  const { service, send, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
-  send(10, 0);
-  const trial = begin(4_001);
+test("a failed primary gets one trial request, and is restored when that request succeeds", () => {
+  const { service, sendLasting, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
+  sendLasting(10);
+  const trial = begin(6_003);
   expect([trial.endpoint.id, used()]).toEqual(["e0", ["e1"]]);
-  service.end(trial, "success", 4_001, 5_000);
+  service.end(trial, "success", 6_003, 7_000);
   expect(used()).toEqual(["e0"]);
 });
 
 test("a backup endpoint takes over from a failing primary even before the backup's own trial request", () => {
-  const { service, send, used } = serviceWith(2, ["e0"], "adaptive", 1);
-  for (const backup of service.usable.slice(1)) service.offerTrial(backup);
-  expect(send(50, 0)).toBe(OUTLIER_FAILURE_STREAK);
+  const { service, sendLasting, used } = serviceWith(2, ["e0"], "adaptive", 1);
+  for (const backup of service.usable.slice(1)) {
+    service.health.refused(backup, "refused", 0);
+    service.health.connected(backup, false, 0);
+  }
+  sendLasting(10);
   expect(used()).toEqual(["e1"]);
 });
 
 test("an ejected endpoint is restored when it starts a streaming response to its trial request", () => {
-  const { service, send, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
-  send(10, 0);
-  begin(4_001).answeredAtMs = 4_002;
-  service.reviewEjections(12_002);
+  const { service, sendLasting, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
+  sendLasting(10);
+  begin(6_003).answeredAtMs = 6_004;
+  service.review(7_004);
   expect(used()).toEqual(["e0"]);
 });
 
-test("at most one request in a hundred is a trial, but each ejected endpoint gets a trial within 30 s", () => {
+test("at most one request in a hundred is a trial, and trials need fewer requests after 30 s", () => {
   const { send } = serviceWith(10, firstIds(5));
   send(200, 0);
   expect(send(2 * REQUESTS_PER_TRIAL, 5_000)).toBe(2);
-  expect(send(20, 40_000)).toBe(5);
-});
-
-test("while a primary and its backup both fail, the first one to recover gets the requests", () => {
-  for (const [recovered, afterMs] of [
-    ["e0", 1],
-    ["e1", 5_000],
-  ] as const) {
-    const failing = ["e0", "e1"];
-    const { send, used } = serviceWith(2, failing, "adaptive", 1);
-    send(500, 0);
-    failing.splice(failing.indexOf(recovered), 1);
-    expect(send(100, afterMs)).toBeLessThanOrEqual(1);
-    expect(used()).toEqual([recovered]);
-  }
-});
-
-test("all endpoints of a service may be ejected while its fallback service works", () => {
-  const failing: string[] = [];
-  const fallback = serviceWith(1, failing);
-  const { service, send } = serviceWith(3, firstIds(3));
-  service.fallback = () => fallback.service.usable;
-  send(30, 0);
-  expect(service.usable).toHaveLength(0);
-  failing.push("e0");
-  fallback.send(OUTLIER_FAILURE_STREAK, 1);
-  service.reviewEjections(2);
-  expect(service.usable).toHaveLength(3);
+  expect(send(80, 40_000)).toBe(5);
 });
 
 test.each([1, 2, 3])("overload does not cause a cascade of ejections (seed %d)", (seed) => {
@@ -243,22 +229,28 @@ test("sticky sessions leave an unreachable endpoint, but stay on an endpoint eje
   send(100, 0);
   const [outlier, unreachable] = service.loads;
   if (outlier === undefined || unreachable === undefined) throw new Error("there are three");
-  service.eject(unreachable, { why: "connection refused", sinceMs: 0 });
+  service.health.refused(unreachable, "connection refused", 0);
   expect(service.candidates).toHaveLength(1);
   expect([outlier, unreachable].map((load) => service.takesSessions(load))).toEqual([true, false]);
 });
 
-test.each([
-  { before: 50, clients: 1, failures: ONE_CLIENT_EJECT_AFTER },
-  { before: 50, clients: 50, failures: OUTLIER_FAILURE_STREAK },
-  { before: 1, clients: 1, failures: OUTLIER_FAILURE_STREAK },
-])(
-  "source_hash ejects an endpoint after $failures failures when $clients of the endpoint's $before clients fail",
-  ({ before, clients, failures }) => {
-    const failing: string[] = [];
-    const { service, send } = serviceWith(3, failing, "source_hash");
-    send(50, 0, "failure", before);
-    failing.push(service.pick(0, seededRandom(1), mix32(0), [])?.endpoint.id ?? "");
-    expect(send(200, 1, "failure", clients)).toBe(failures);
-  },
-);
+test("backups take the share of ejected primaries only when the remaining primaries begin to fail", () => {
+  const failing: string[] = [];
+  const { service, send, used } = serviceWith(3, failing, "round_robin", 1);
+  for (const load of service.usable.slice(0, 1)) service.health.refused(load, "refused", 0);
+  send(50, 0);
+  service.review(1_000);
+  expect(used()).toEqual(["e1"]);
+  failing.push("e1");
+  send(4, 1_500);
+  service.review(2_000);
+  expect(used()).toEqual(["e1", "e2"]);
+});
+
+test("turning ejection off ends all ejections, and prevents new ones", () => {
+  const { service, send, sendLasting, used } = serviceWith(2, ["e0"], "adaptive", 1);
+  sendLasting(10);
+  expect(used()).toEqual(["e1"]);
+  service.setEjection(false);
+  expect([3_000, 5_000, 7_000, 9_000].map((atMs) => send(60, atMs))).toEqual([60, 60, 60, 60]);
+});

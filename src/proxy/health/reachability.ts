@@ -12,8 +12,9 @@ import type {
   ViaAgentProber,
 } from "../../shared/probe/prober.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { poolKey } from "./attempt-target.ts";
-import type { UpstreamService } from "./upstream-service.ts";
+import { poolKey } from "../upstream/attempt-target.ts";
+import { TIMER_JITTER_MS } from "../upstream/attempt-verdict.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
 
 /** Rate-limits the probes of a suspected endpoint, because every request to a slow service raises a suspicion. */
 const SUSPICION_INTERVAL_MS = 5_000;
@@ -21,13 +22,13 @@ const SUSPICION_INTERVAL_MS = 5_000;
 /** How long to wait for a trial request. Long enough for three health checks, 15 s apart, to detect a dead application. */
 export const TRIAL_WAIT_MS = 60_000;
 
-/** Limits the pause between probes to 4 s if requests may fail over, so that they return within 10 s. */
+/** Limits the pause between probes to 4 s if requests go to a backup or may fail over, so that they return within 10 s. */
 const MAX_FAILOVER_BACKOFF_STEPS = 3;
 
 /** Multiplies the connect timeout for a probe of another region, whose handshake takes several long round trips. */
 const FOREIGN_PROBE_FACTOR = 2;
 
-export interface EjectorDependencies {
+export interface ReachabilityDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly prober: Prober<TcpProbeTarget>;
@@ -46,6 +47,8 @@ export interface SuspectEndpoint {
   readonly service: UpstreamService;
   readonly load: EndpointLoad;
   readonly traffic: TrafficKind;
+  /** Whether a Route has another backend for the endpoint's requests. Default: `false`. */
+  readonly hasOtherBackend?: boolean;
 }
 
 interface History {
@@ -60,12 +63,11 @@ interface History {
 }
 
 /**
- * Ejects endpoints that this agent cannot connect to, regardless of their state in the control plane. One failed
- * connect is enough, because the agent then probes in the background, without risking requests. Source of the idea:
- * Envoy, outlier detection; HAProxy, `observe layer4`.
+ * Reports failed connections to `ServiceHealth`, and probes the endpoints until they accept connections again. Probes
+ * risk no requests, so one failed connect is enough to avoid an endpoint. Source of the idea: HAProxy, `observe layer4`.
  */
-export class UnreachableEjector {
-  readonly #deps: EjectorDependencies;
+export class ReachabilityMonitor {
+  readonly #deps: ReachabilityDependencies;
   readonly #histories = new WeakMap<EndpointLoad, History>();
   /** For each endpoint, a function that cancels its probe or its probe timer. */
   readonly #pending = new Map<EndpointLoad, () => void>();
@@ -74,21 +76,38 @@ export class UnreachableEjector {
   readonly #tests = new Map<AbortController, () => void>();
   #isStopped = false;
 
-  constructor(deps: EjectorDependencies) {
+  constructor(deps: ReachabilityDependencies) {
     this.#deps = deps;
   }
 
-  /** Ejects an endpoint to which an attempt failed to connect, unless it is the only endpoint. */
-  connectFailed(suspect: SuspectEndpoint, why: string): void {
+  /**
+   * Reports a failed connect, unless the endpoint is the only place for its requests.
+   * @param waitedSinceMs when connecting began, if it timed out
+   */
+  connectFailed(suspect: SuspectEndpoint, why: string, waitedSinceMs?: number): void {
     const { service, load } = suspect;
-    if (this.#isStopped || load.isUnreachable || !service.hasOthers(load)) return;
-    this.#eject(suspect, why);
+    if (!this.#watches(suspect) || isDown(load)) return;
+    const nowMs = this.#deps.clock.nowMs();
+    const wasUnproven = load.isUnproven;
+    if (waitedSinceMs !== undefined && service.waitsForBusy)
+      service.health.connectTimedOut(load, why, waitedSinceMs, nowMs);
+    else service.health.refused(load, why, nowMs);
+    if (!isDown(load)) {
+      // Probe without a backoff until it is clear whether the endpoint is busy or down, however rare its requests are.
+      if (!this.#pending.has(load)) this.#probeLater(suspect);
+      return;
+    }
+    const history = this.#historyOf(load);
+    history.failures = countConsecutiveFailures(history.failures, nowMs - history.returnedAtMs);
+    this.#probeLater(suspect);
+    if (service.spansRegions) this.#deps.onReachability?.(service);
+    if (service.mayFailOver && !wasUnproven) this.#suspectOutage(suspect, nowMs);
   }
 
   /** Probes an endpoint after an ambiguous failure: a dead machine, a slow service or an impatient client. */
   suspected(suspect: SuspectEndpoint, intervalMs = SUSPICION_INTERVAL_MS): void {
-    const { service, load } = suspect;
-    if (this.#isStopped || this.#pending.has(load) || !service.hasOthers(load)) return;
+    const { load } = suspect;
+    if (this.#pending.has(load) || !this.#watches(suspect)) return;
     const nowMs = this.#deps.clock.nowMs();
     const history = this.#historyOf(load);
     if (nowMs - history.checkedAtMs < intervalMs) return;
@@ -126,15 +145,11 @@ export class UnreachableEjector {
     }
   }
 
-  #eject(suspect: SuspectEndpoint, why: string): void {
-    const { service, load } = suspect;
-    const nowMs = this.#deps.clock.nowMs();
-    const history = this.#historyOf(load);
-    history.failures = countConsecutiveFailures(history.failures, nowMs - history.returnedAtMs);
-    service.eject(load, { why, sinceMs: nowMs });
-    this.#probeLater(suspect);
-    if (service.spansRegions) this.#deps.onReachability?.(service);
-    if (service.failover !== undefined && !load.isUnproven) this.#suspectOutage(suspect, nowMs);
+  /** Whether the endpoint is still listed, and its requests have another endpoint, backend or region to go to. */
+  #watches({ service, load, hasOtherBackend = false }: SuspectEndpoint): boolean {
+    if (this.#isStopped || !service.health.isEnabled) return false;
+    const hasOthers = service.endpointCount > 1 || hasOtherBackend || service.spansRegions;
+    return hasOthers && service.loadOf(load.endpoint.id) === load;
   }
 
   /** Probes all endpoints at once unless one is responding, so that requests do not have to find each dead one. */
@@ -150,10 +165,8 @@ export class UnreachableEjector {
     const { clock, random } = this.#deps;
     const { failures } = this.#historyOf(suspect.load);
     this.#pending.get(suspect.load)?.();
-    const steps = suspect.service.failover
-      ? Math.min(failures, MAX_FAILOVER_BACKOFF_STEPS)
-      : failures;
-    const cancel = clock.after(ejectionMs(steps, random), () => this.#probe(suspect));
+    const steps = Math.min(failures, maxBackoffSteps(suspect));
+    const cancel = clock.after(ejectionMs(Math.max(1, steps), random), () => this.#probe(suspect));
     this.#pending.set(suspect.load, cancel);
   }
 
@@ -162,8 +175,8 @@ export class UnreachableEjector {
     this.#pending.get(load)?.();
     this.#pending.delete(load);
     const target = service.targetOf(load.endpoint, traffic);
-    if (target === undefined || !service.hasOthers(load)) {
-      service.restore(load);
+    if (target === undefined || !this.#watches(suspect)) {
+      service.health.connected(load, true, this.#deps.clock.nowMs());
       return;
     }
     // A Unix socket accepts or refuses immediately, so a real request can serve as the probe.
@@ -223,8 +236,10 @@ export class UnreachableEjector {
       this.#return(suspect, reachesApplication);
     } else if (isUnsent || isOnlyBusy) {
       if (load.isUnreachable) this.#probeLater(suspect);
-    } else if (!load.isUnreachable) this.#eject(suspect, detail);
-    else {
+    } else if (!isDown(load)) {
+      const isTimeout = !isRefused && tookMs + TIMER_JITTER_MS >= service.settings.connectTimeoutMs;
+      this.connectFailed(suspect, detail, isTimeout ? beganAtMs : undefined);
+    } else {
       this.#historyOf(load).failures++;
       this.#probeLater(suspect);
     }
@@ -240,8 +255,8 @@ export class UnreachableEjector {
       this.#deps.onReachability?.(service);
     }
     const wereAllEjected = service.candidates[0]?.ejection !== undefined;
-    if (isProven) service.restore(load);
-    else this.#offerTrial(suspect);
+    service.health.connected(load, isProven, this.#deps.clock.nowMs());
+    if (load.isUnproven) this.#awaitTrial(suspect);
     if (!wereAllEjected) return;
     // All endpoints were ejected, so the local network probably failed. Probe the others now, so that one endpoint does
     // not get all requests.
@@ -251,23 +266,22 @@ export class UnreachableEjector {
   }
 
   /**
-   * Offers an endpoint a trial request. If clients keep long-lived connections to a backup, no request comes. After a
+   * Waits for an endpoint's trial request. If clients keep long-lived connections to a backup, no request comes. After a
    * timeout, a passing health check then restores the endpoint. This is allowed once per outage, so that an endpoint
    * without a real health check cannot cause repeated failbacks.
    */
-  #offerTrial({ service, load }: SuspectEndpoint): void {
+  #awaitTrial({ service, load }: SuspectEndpoint): void {
     const { clock } = this.#deps;
     const history = this.#historyOf(load);
     const offeredAtMs = clock.nowMs();
-    service.offerTrial(load);
     this.#awaitedTrials.get(load)?.();
     const cancel = clock.after(TRIAL_WAIT_MS, () => {
       this.#awaitedTrials.delete(load);
-      const isUntried = load.isOnTrial && load.failedAtMs <= offeredAtMs;
+      const isUntried = load.health.state === "unproven" && load.failedAtMs <= offeredAtMs;
       const wasRefuted = history.trustedAtMs > Math.max(load.answeredAtMs, load.respondedAtMs);
       if (!isUntried || wasRefuted || load.endpoint.state !== "healthy") return;
       history.trustedAtMs = clock.nowMs();
-      service.skipTrial(load, history.trustedAtMs);
+      service.health.connected(load, true, history.trustedAtMs);
     });
     this.#awaitedTrials.set(load, cancel);
   }
@@ -280,4 +294,14 @@ export class UnreachableEjector {
     this.#histories.set(load, history);
     return history;
   }
+}
+
+function isDown({ health }: EndpointLoad): boolean {
+  return health.state === "failed" && health.cause === "connect";
+}
+
+function maxBackoffSteps({ service, load }: SuspectEndpoint): number {
+  if (!isDown(load)) return 1;
+  const isMissed = service.mayFailOver || service.moves.isAtBackup;
+  return isMissed ? MAX_FAILOVER_BACKOFF_STEPS : Number.POSITIVE_INFINITY;
 }

@@ -1,0 +1,67 @@
+import type { BalancingConfig } from "../../../balancing/core/balancing.ts";
+import { operationOf } from "../../../routing/core/operation.ts";
+import type { TrafficKind } from "../../../routing/core/port-choice.ts";
+import { headerOrCookieValue, type RouteRequest } from "../../../routing/core/request-match.ts";
+import { withoutQuery } from "../../../routing/core/request-target.ts";
+import { hash32 } from "../../../shared/core/hash.ts";
+
+/** What the choice of an endpoint needs to know about a request, whichever caller makes it. */
+export interface OutboundRequest extends RouteRequest {
+  readonly traffic: TrafficKind;
+  readonly path: string;
+  readonly clientAddress?: string;
+  /** If set, this key replaces the header, cookie, path or address that identifies the client. */
+  readonly key?: string | undefined;
+  /** Whether Weir can send the request again. Default: `false`. */
+  readonly canReplay?: boolean;
+}
+
+/** The properties by which the failure of one page or one customer differs from the failure of an instance. */
+export interface RequestKind {
+  readonly operation: string;
+  readonly client: number;
+  readonly isWrite: boolean;
+}
+
+/** Stands for a request whose caller describes nothing. */
+export const ANY_REQUEST: OutboundRequest = {
+  traffic: "http",
+  method: "POST",
+  host: "",
+  path: "/",
+  header: () => "",
+};
+
+/** The safe methods. Source: RFC 9110, 9.2.1. */
+const READS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
+
+const CLIENT_HEADERS = ["authorization", "cookie", "x-forwarded-for"];
+
+export function operationOfRequest({ traffic, method, path }: OutboundRequest): string {
+  return operationOf(traffic, method, path);
+}
+
+export function isRead({ method }: OutboundRequest): boolean {
+  return READS.has(method);
+}
+
+/** Whether the request may be sent elsewhere even after an instance has processed it. */
+export function isRepeatable(request: OutboundRequest): boolean {
+  return request.canReplay === true && isRead(request);
+}
+
+export function kindOf(
+  request: OutboundRequest,
+  { hashOn, session }: BalancingConfig,
+): RequestKind {
+  const affinity = [hashOn, session].map((field = "ip") => {
+    if (field === "ip") return "";
+    return field === "path" ? withoutQuery(request.path) : headerOrCookieValue(request, field);
+  });
+  const headers = CLIENT_HEADERS.map((name) => request.header(name));
+  return {
+    operation: operationOfRequest(request),
+    client: hash32([request.clientAddress, request.key, ...affinity, ...headers].join()),
+    isWrite: !isRead(request),
+  };
+}

@@ -1,0 +1,95 @@
+import { LONGEST_EJECTION_MS } from "../../../balancing/core/ejection-time.ts";
+import { AT_ONCE, trialBackoffMs } from "../../../balancing/core/endpoint-health.ts";
+import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
+import { OUTLIER_FAILURE_STREAK } from "../../../balancing/core/outlier-evidence.ts";
+import { MOMENT_MS } from "./failure-run.ts";
+
+/** A trial may fail, so this many other requests come between two scheduled trials. */
+export const REQUESTS_PER_TRIAL = 100;
+
+/** This many suffice after the longest backoff. Without any, every request of a rare caller would be a trial. */
+const REQUESTS_PER_LATE_TRIAL = 4;
+
+/** Among equal instances, an ejected one then gets one in this many of its usual turns, as a policy would give it. */
+const TURNS_PER_LATE_TRIAL = 8;
+
+/** Each further rejection keeps an operation away from the backup for this many times longer. */
+const REJECTION_GROWTH = 4;
+
+/** Limits the operations whose results at a backup are remembered. */
+const MAX_OPERATIONS = 64;
+
+interface BackupResults {
+  /** The rejections that are still put down to chance. A backup earns this credit with a success. */
+  readonly credit: number;
+  readonly atMs: number;
+  /** Whether the operation has gone to an ejected endpoint since this result. */
+  isTried: boolean;
+}
+
+/** Decides when a request may test an ejected endpoint of one service. */
+export class TrialSchedule {
+  #requests = REQUESTS_PER_TRIAL;
+  #readAtMs = Number.NEGATIVE_INFINITY;
+  readonly #atBackup = new Map<string, BackupResults>();
+
+  /**
+   * @param isDisplaced whether the request would otherwise go to a worse place, which suspends the backoff
+   * @param ejectedShare the share of the service's endpoints that are ejected
+   */
+  isDue({ health }: EndpointLoad, isDisplaced: boolean, nowMs: number, ejectedShare = 1): boolean {
+    const { untilMs, triedAtMs } = health;
+    if (untilMs === undefined || untilMs === AT_ONCE) return untilMs === AT_ONCE;
+    const waitedMs = nowMs - triedAtMs;
+    const lateRequests = isDisplaced
+      ? REQUESTS_PER_LATE_TRIAL
+      : TURNS_PER_LATE_TRIAL / ejectedShare;
+    if (waitedMs >= LONGEST_EJECTION_MS && this.#requests >= lateRequests) return true;
+    const isTime = nowMs >= untilMs || (isDisplaced && waitedMs >= trialBackoffMs(0));
+    return isTime && this.#requests >= REQUESTS_PER_TRIAL;
+  }
+
+  /** Whether a read may be a trial. An error then costs little, because the read is repeated elsewhere. */
+  isReadDue({ health }: EndpointLoad, nowMs: number): boolean {
+    const latestMs = Math.max(this.#readAtMs, health.sinceMs);
+    return health.cause === "errors" && nowMs - latestMs >= MOMENT_MS;
+  }
+
+  /** Whether the backup rejects the operation, so that a trial loses nothing. This expires, as a backup can be promoted. */
+  isRejected(operation: string, nowMs: number): boolean {
+    const results = this.#atBackup.get(operation);
+    if (results === undefined || results.credit >= 0) return false;
+    const forMs = Math.min(
+      MOMENT_MS * REJECTION_GROWTH ** (-results.credit - 1),
+      LONGEST_EJECTION_MS,
+    );
+    return !results.isTried || nowMs - results.atMs < forMs;
+  }
+
+  countRequest(): void {
+    this.#requests += 1;
+  }
+
+  trialBegan(operation: string, isScheduled: boolean, isRead: boolean, nowMs: number): void {
+    if (isScheduled) this.#requests = 0;
+    if (isRead) this.#readAtMs = nowMs;
+    const results = this.#atBackup.get(operation);
+    if (results !== undefined) results.isTried = true;
+  }
+
+  backupAnswered(operation: string, isRejection: boolean, nowMs: number): void {
+    const { credit: former = 0, atMs = nowMs } = this.#atBackup.get(operation) ?? {};
+    // Concurrent requests are one observation.
+    if (isRejection && former < 0 && nowMs - atMs < MOMENT_MS) return;
+    const credit = isRejection ? former - 1 : OUTLIER_FAILURE_STREAK - 1;
+    this.#atBackup.delete(operation);
+    this.#atBackup.set(operation, { credit, atMs: nowMs, isTried: false });
+    const [oldest = ""] = this.#atBackup.keys();
+    if (this.#atBackup.size > MAX_OPERATIONS) this.#atBackup.delete(oldest);
+  }
+
+  /** Spares the next trial the wait for other requests. */
+  waiveWait(): void {
+    this.#requests = REQUESTS_PER_TRIAL;
+  }
+}

@@ -1,0 +1,310 @@
+import type { FailureCause } from "../../balancing/core/endpoint-health.ts";
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { LoadReport } from "../../balancing/core/load-report.ts";
+import { isBehindAgent } from "../../shared/core/agent-labels.ts";
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/connection-meter.ts";
+import type { AttemptEndReason } from "../core/outcome.ts";
+import type { AttemptLimits, Exchange } from "../exchange.ts";
+import { isRead, type OutboundRequest } from "../health/core/request-kind.ts";
+import type { SuspectEndpoint } from "../health/reachability.ts";
+import { MAYBE_DOWN_RESULTS, SUSPECT_SILENCE_MS } from "../request/failures.ts";
+import type { BypassedBackend } from "../request/router.ts";
+import {
+  type AttemptVerdict,
+  mayBeDeadlineMiss,
+  TIMER_JITTER_MS,
+  verdictOnAbandoned,
+  verdictOnConnection,
+  verdictOnFailure,
+} from "../upstream/attempt-verdict.ts";
+import type { DivertedConnection } from "../upstream/diversions.ts";
+import type { AttemptFindings, UpstreamService } from "../upstream/upstream-service.ts";
+import type { Setback } from "./failed-endpoints.ts";
+import type { Choice, Selection } from "./selection.ts";
+
+/** A request whose caller reports its progress. Without `isUploaded`, waiting for it is no evidence of anything. */
+export type SentRequest = OutboundRequest &
+  Partial<Pick<Exchange, "isUploaded" | "isSent" | "isDelayed" | "revoke">>;
+
+/** One attempt at one endpoint. Classifies its result once, for the statistics, the endpoint's health and the next choice. */
+export class Attempt<Request extends SentRequest> implements AttemptFindings, DivertedConnection {
+  readonly service: UpstreamService;
+  readonly load: EndpointLoad;
+  readonly choice: Choice;
+  readonly limits: AttemptLimits;
+  readonly beganAtMs: number;
+  firstByteAtMs: number | undefined;
+  connection: MeteredConnection | undefined;
+  /** The cause, if the endpoint's agent rejected the request. */
+  refusedBy: string | undefined;
+  /** Whether connecting took too long, rather than failing. */
+  isConnectTimeout = false;
+  verdict: AttemptVerdict | undefined;
+  cause: FailureCause = "errors";
+  readonly #selection: Selection<Request>;
+  /** The end of the measured latency, for a response that may last long. */
+  #respondedAtMs: number | undefined;
+  /** The primaries, if the attempt goes to a backup or a fallback. */
+  #displaced: BypassedBackend | undefined;
+  /** `judged`: the attempt is open, but its silence has been counted. `closed`: this process has closed its connection. */
+  #phase: "open" | "judged" | "closed" | "ended" = "open";
+
+  /** Counts the attempt as in flight before it connects, so that concurrent picks see the load. One `end` must follow. */
+  constructor(selection: Selection<Request>, choice: Choice, nowMs: number) {
+    const { service, load, balancer } = choice;
+    this.#selection = selection;
+    this.choice = choice;
+    this.service = service;
+    this.load = load;
+    this.beganAtMs = nowMs;
+    service.begin(load, nowMs, this);
+    this.limits = service.limitsFor(load, balancer, selection.failures.tried.includes(load));
+    if (service !== selection.service) selection.service.health.countBypass();
+    else if (load.endpoint.priority > balancer.primaryPriority || selection.routing?.bypassed)
+      this.#noteDiversion(nowMs);
+    // TCP needs no extra check, because each new connection already tests the endpoint.
+    if (nowMs - load.heardAtMs > SUSPECT_SILENCE_MS && this.request.traffic !== "tcp")
+      selection.context.ejections?.suspected(this.#suspect(nowMs));
+  }
+
+  get request(): Request {
+    return this.#selection.request;
+  }
+
+  get isAwaited(): boolean {
+    const { connection, request } = this;
+    if (this.#phase !== "open") return false;
+    if (connection !== undefined)
+      return this.service.hasReplies && connection.isAsked && !connection.isAnswered;
+    return this.firstByteAtMs === undefined && this.#isAsked(request);
+  }
+
+  /** Whether this process has closed the attempt's connection on purpose. */
+  get wasCut(): boolean {
+    return this.#phase === "closed" || this.load.wasCut(this.beganAtMs, this.#selection.isPinned);
+  }
+
+  hasOtherBackend(nowMs: number): boolean {
+    const { service, routing } = this.#selection;
+    return (
+      service === this.service && routing?.hasOtherBackend(this.choice.balancer, nowMs) === true
+    );
+  }
+
+  reported(report: LoadReport, nowMs: number): void {
+    this.service.reported(this.load, report, nowMs, this.choice.balancer);
+  }
+
+  headReceived(nowMs: number): void {
+    this.firstByteAtMs = nowMs;
+    this.load.responded(nowMs);
+    this.load.unanswered = 0;
+    if (this.request.traffic !== "tcp") this.load.answeredAtMs = nowMs;
+  }
+
+  /** Ends the measured latency at the response's head, because the response is a stream. */
+  streamBegan(): void {
+    this.#respondedAtMs = this.firstByteAtMs;
+  }
+
+  connectionOpened(connection: MeteredConnection, nowMs: number): void {
+    const { service, load, request } = this;
+    this.connection = connection;
+    service.stats.connectionOpened(load, connection);
+    this.#displaced?.service.diversions.add(this, this.#displaced.subset);
+    if (request.traffic === "tcp" && service.hasReplies) return;
+    // In a protocol without replies, a connection that stays open is the only sign of life.
+    if (request.traffic !== "tcp" || load.isUnproven)
+      service.answered(load, request, this.beganAtMs, nowMs);
+    else if (load.ejection !== undefined) load.answeredAtMs = nowMs;
+  }
+
+  replied(nowMs: number): void {
+    this.service.hasReplies = true;
+    this.service.answered(this.load, this.request, this.beganAtMs, nowMs);
+  }
+
+  /** Checks for a silent endpoint when the client closes, because a hanging instance may never end the attempt. */
+  clientEnded(nowMs: number): void {
+    this.verdict = this.#verdictOn("client-gone", 0, "cancelled", nowMs);
+    if (this.verdict !== "silent" && this.verdict !== "unanswered") return;
+    this.#phase = "judged";
+    this.cause = "silence";
+    this.service.judge(this.load, "cancelled", this.beganAtMs, nowMs, nowMs, this);
+  }
+
+  close(why: string): void {
+    this.#phase = "closed";
+    this.request.revoke?.(why);
+  }
+
+  /**
+   * @param status the HTTP status or its gRPC equivalent; 0 without a response
+   * @returns the outcome for the statistics
+   */
+  end(
+    end: AttemptEndReason,
+    status: number,
+    given: AttemptOutcome,
+    detail: string,
+    nowMs: number,
+  ): AttemptOutcome {
+    const { service, load, beganAtMs } = this;
+    const outcome = given === "failure" && this.wasCut ? "cancelled" : given;
+    this.verdict = this.#verdictOn(end, status, outcome, nowMs);
+    if (outcome !== "success" || this.verdict !== undefined) this.#findCause(end, status, nowMs);
+    if (this.#phase !== "closed") this.#phase = "ended";
+    if (this.connection !== undefined) this.#countClose(this.connection, nowMs);
+    const respondedAtMs = this.#respondedAtMs ?? nowMs;
+    const { firstByteAtMs, choice } = this;
+    if (end === "responded" && load.isUnreachable)
+      this.#selection.context.ejections?.answered(this.#suspect(nowMs), beganAtMs);
+    service.end(
+      load,
+      outcome,
+      beganAtMs,
+      nowMs,
+      respondedAtMs,
+      firstByteAtMs,
+      choice.balancer,
+      this,
+    );
+    const isRefused = outcome === "client_error" && this.refusedBy !== undefined;
+    if (isRefused) service.stats.refusedByMesh(load);
+    const { routing, service: local } = this.#selection;
+    routing?.count(isRefused ? "failure" : outcome, respondedAtMs - beganAtMs, service !== local);
+    if (this.#displaced !== undefined) this.#rateBackup(this.#displaced, outcome, nowMs);
+    if (end !== "responded") this.#reportReachability(end, outcome, detail, nowMs);
+    return outcome;
+  }
+
+  /** Makes the request's next attempt avoid this endpoint. Call after `end`. */
+  setBack(end: AttemptEndReason, nowMs: number): void {
+    this.#selection.setBack(this.load, this.#setbackOf(end), nowMs);
+  }
+
+  #setbackOf(end: AttemptEndReason): Setback {
+    if (this.cause === "connect")
+      return this.isConnectTimeout && this.service.waitsForBusy ? "busy" : "down";
+    if (end === "pool-full")
+      return this.load.isUnreachable && !this.service.waitsForBusy ? "down" : "busy";
+    return end === "no-socket" || this.verdict === "serving" ? "busy" : "failed";
+  }
+
+  #isAsked({ isUploaded, isSent, isDelayed }: Request): boolean {
+    return isUploaded === true && isSent !== false && isDelayed !== true;
+  }
+
+  #verdictOn(
+    end: AttemptEndReason,
+    status: number,
+    outcome: AttemptOutcome,
+    nowMs: number,
+  ): AttemptVerdict | undefined {
+    const { service, load, connection, beganAtMs, refusedBy } = this;
+    if (this.wasCut) return undefined;
+    if (this.#phase === "judged" && !(connection?.isAnswered ?? end === "responded"))
+      return "unknown";
+    if (connection !== undefined && this.request.traffic === "tcp")
+      return verdictOnConnection(connection, nowMs - beganAtMs, service.hasReplies);
+    if (outcome === "failure")
+      return verdictOnFailure({ end, status, refusedBy, beganAtMs, nowMs }, load, service);
+    const isAbandoned = end === "client-gone" && this.#isAsked(this.request);
+    return isAbandoned ? verdictOnAbandoned(load, beganAtMs, nowMs) : undefined;
+  }
+
+  #findCause(end: AttemptEndReason, status: number, nowMs: number): void {
+    const { load, connection } = this;
+    if (end === "connect-failed" || (end === "refused" && this.#isApplicationDown())) {
+      this.cause = "connect";
+      // An older agent reports its own connect timeout as an ordinary failure.
+      this.isConnectTimeout ||= end === "connect-failed" && this.#exceedsConnectTimeout(nowMs);
+    } else if (connection !== undefined) {
+      const isDropped = closeReasonOf(connection, nowMs - this.beganAtMs) === "dropped";
+      this.cause = isDropped ? "errors" : "silence";
+    } else if (this.firstByteAtMs === undefined && mayBeDeadlineMiss(end, status)) {
+      this.cause = "silence";
+    } else {
+      this.cause = "errors";
+      // A response that arrives in one piece does not call `headReceived`.
+      if (end === "responded" && this.firstByteAtMs === undefined) load.answeredAtMs = nowMs;
+    }
+  }
+
+  /**
+   * Judges a refused stream. An agent refuses streams while its application is down, but a single refusal proves
+   * nothing, because a working server also refuses streams when it replaces a connection.
+   */
+  #isApplicationDown(): boolean {
+    const { service, load } = this;
+    const isRepeated = this.#selection.countRefusal();
+    if (service.imported !== undefined || load.isUnproven) return true;
+    return isRepeated && this.verdict !== "serving" && isBehindAgent(load.endpoint);
+  }
+
+  /** Ejects or probes the endpoint after a failure that suggests its machine is down. */
+  #reportReachability(
+    end: AttemptEndReason,
+    outcome: AttemptOutcome,
+    detail: string,
+    nowMs: number,
+  ): void {
+    const { ejections } = this.#selection.context;
+    if (ejections === undefined || this.verdict === "serving") return;
+    const waitedMs = nowMs - this.beganAtMs + TIMER_JITTER_MS;
+    // The request's own deadline may have cut the connect timeout short.
+    const hadTime = !this.isConnectTimeout || this.#exceedsConnectTimeout(nowMs);
+    const wasStuck = this.request.isSent === false && waitedMs >= this.service.quickConnectMs;
+    if (this.cause === "connect" && hadTime) {
+      const waitedSinceMs = this.isConnectTimeout ? this.beganAtMs : undefined;
+      ejections.connectFailed(this.#suspect(nowMs), detail, waitedSinceMs);
+    } else if ((outcome === "failure" || wasStuck) && MAYBE_DOWN_RESULTS.has(end))
+      ejections.suspected(this.#suspect(nowMs));
+  }
+
+  #exceedsConnectTimeout(nowMs: number): boolean {
+    const { connectTimeoutMs, handshakeTimeoutMs = connectTimeoutMs } = this.limits;
+    return nowMs - this.beganAtMs + TIMER_JITTER_MS >= handshakeTimeoutMs;
+  }
+
+  #suspect(nowMs: number): SuspectEndpoint {
+    const { service, load } = this;
+    const hasOtherBackend = service.endpointCount < 2 && this.hasOtherBackend(nowMs);
+    return { service, load, traffic: this.request.traffic, hasOtherBackend };
+  }
+
+  #countClose(connection: MeteredConnection, nowMs: number): void {
+    // Check `wasCut` first, because the relay cannot tell a close by this process from a reset by the instance.
+    const reason = this.wasCut
+      ? "mesh"
+      : closeReasonOf(connection, nowMs - (this.firstByteAtMs ?? nowMs));
+    this.service.stats.connectionClosed(this.load, connection, reason);
+    this.#displaced?.service.diversions.delete(this);
+  }
+
+  #noteDiversion(nowMs: number): void {
+    const { service, load } = this;
+    const { routing, subset, isPinned } = this.#selection;
+    const bypassed = routing?.bypassed;
+    if (isPinned) return;
+    if (bypassed !== undefined && bypassed.service !== service)
+      bypassed.service.health.countBypass();
+    const fallback = bypassed && routing?.fallbackName;
+    if (!fallback && load.endpoint.priority <= this.choice.balancer.primaryPriority) return;
+    const origin = fallback ? bypassed : { service, subset };
+    origin.service.diversions.began(origin.subset, load, fallback, nowMs);
+    this.#displaced = origin;
+  }
+
+  /** Tells the displaced instances whether the backup is of any use for this kind of request. */
+  #rateBackup({ service }: BypassedBackend, outcome: AttemptOutcome, nowMs: number): void {
+    const { request, verdict } = this;
+    const isUnanswered = verdict === "silent" || verdict === "unanswered";
+    if (this.cause === "connect" || (outcome === "cancelled" && !isUnanswered)) return;
+    // A read-only backup rejects writes with any status, but a 4xx response to a read is an ordinary result.
+    const isRejection =
+      isUnanswered || outcome === "failure" || (outcome === "client_error" && !isRead(request));
+    service.health.backupAnswered(request, isRejection, nowMs);
+  }
+}

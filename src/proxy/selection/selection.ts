@@ -1,0 +1,336 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { LabelSubset } from "../../routing/core/label-subset.ts";
+import { type CallDestination, portNameFor } from "../../routing/core/port-choice.ts";
+import { pinnedPoolKey } from "../../routing/core/same-place.ts";
+import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { mix32 } from "../../shared/core/hash.ts";
+import type { Random } from "../../shared/core/random.ts";
+import { RequestFailover } from "../failover/request-failover.ts";
+import type { ForeignChoice } from "../failover/service-failover.ts";
+import type { OutboundRequest } from "../health/core/request-kind.ts";
+import { isEjectedForRequests } from "../health/core/service-health.ts";
+import type { ReachabilityMonitor } from "../health/reachability.ts";
+import type { RequestRouting } from "../request/request-routing.ts";
+import { usableInstance, whyNoDestination } from "../upstream/destination.ts";
+import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
+import type { EndpointPauses } from "../upstream/endpoint-pauses.ts";
+import { pickTrial } from "../upstream/pick-trial.ts";
+import type { UpstreamService } from "../upstream/upstream-service.ts";
+import { explainUnroutable } from "../upstream/why-empty.ts";
+import {
+  type FailedEndpoints,
+  NO_FAILURES,
+  type Setback,
+  withSetback,
+} from "./failed-endpoints.ts";
+
+interface Sessions<Request> {
+  endpointOf(request: Request, service: UpstreamService, field: string): EndpointLoad | undefined;
+  begin(request: Request, service: UpstreamService, field: string, load: EndpointLoad): void;
+}
+
+/** What all requests of one kind of caller share. The optional fields are the intended differences between callers. */
+export interface SelectionContext<Request> {
+  readonly random: Random;
+  readonly pauses: EndpointPauses;
+  /** Default: failed connections eject no endpoint. */
+  readonly ejections?: ReachabilityMonitor | undefined;
+  /** Default: the caller cannot set a cookie, and has no sticky sessions. */
+  readonly sessions?: Sessions<Request> | undefined;
+  /** Whether requests never go to another region. Default: `false`. */
+  readonly staysLocal?: boolean;
+  /** Whether the caller keeps one connection per endpoint, so that a rule cannot select a port. Default: `false`. */
+  readonly hasFixedPort?: boolean;
+  /** Returns the key for a hashing policy. */
+  hashOf(request: Request, service: UpstreamService): number;
+}
+
+/** The limits that the caller's own configuration sets. A Route's decision takes precedence. */
+export interface Scope {
+  readonly subset?: LabelSubset | undefined;
+  readonly port?: string | undefined;
+  readonly destination?: CallDestination | undefined;
+}
+
+/** Where one attempt goes. */
+export interface Choice {
+  /** The local service, or the import that replaces it. */
+  readonly service: UpstreamService;
+  readonly balancer: EndpointBalancer;
+  readonly load: EndpointLoad;
+  readonly target: AttemptTarget;
+}
+
+/**
+ * Chooses the endpoint for each attempt of one request. Every caller uses this class: the proxies, mirrored copies, gRPC
+ * channels and `mesh.pick()`. The configuration says where a request may go, and health only chooses among those places.
+ */
+export class Selection<Request extends OutboundRequest> {
+  readonly context: SelectionContext<Request>;
+  readonly request: Request;
+  readonly routing: RequestRouting<Request> | undefined;
+  /** The local service to which the request is routed. */
+  service: UpstreamService;
+  failures: FailedEndpoints = NO_FAILURES;
+  /** Set if the service is imported or may fail over. */
+  failover: RequestFailover | undefined;
+  /** After the result `wait`, the time after which `next` must be called again even if nothing has changed. */
+  waitMs = 0;
+  readonly #scope: Scope | undefined;
+  readonly #startedAtMs: number;
+  readonly #deadlineAtMs: number;
+  /** The endpoint that the next attempt uses without a pick: that of the client's session, or the only one of any use. */
+  #home: EndpointLoad | undefined;
+  #wasRefused = false;
+
+  constructor(
+    context: SelectionContext<Request>,
+    request: Request,
+    service: UpstreamService,
+    routing: RequestRouting<Request> | undefined,
+    scope: Scope | undefined,
+    startedAtMs: number,
+    deadlineAtMs: number,
+  ) {
+    this.context = context;
+    this.request = request;
+    this.service = service;
+    this.routing = routing;
+    this.#scope = scope;
+    this.#startedAtMs = startedAtMs;
+    this.#deadlineAtMs = deadlineAtMs;
+  }
+
+  /** Whether the request's destination is one specific instance. */
+  get isPinned(): boolean {
+    return this.#scope?.destination?.instance !== undefined;
+  }
+
+  get subset(): LabelSubset | undefined {
+    return this.routing === undefined ? this.#scope?.subset : this.routing.decision.backend.subset;
+  }
+
+  get retryAttempts(): number {
+    return this.routing?.decision.handling.retries?.attempts ?? this.service.settings.retryAttempts;
+  }
+
+  /** Applies the session, and leaves a backend that cannot serve the request any more. Call before each `next`. */
+  route(nowMs: number): void {
+    if (this.failures.tried.length > 0) this.#home = this.#findIrreplaceable(nowMs);
+    else if (this.service.settings.session !== undefined) this.#home = this.#findHome(nowMs);
+    if (this.routing !== undefined && this.#home === undefined && !this.isPinned)
+      this.service = this.routing.reroute(this.service, this.failures, nowMs);
+  }
+
+  /** @returns `fail` if no endpoint can be expected; see `whyEmpty` */
+  next(nowMs: number): Choice | "wait" | "fail" {
+    const local = this.service;
+    local.health.review(nowMs);
+    const isRegional = local.spansRegions && !this.isPinned && this.context.staysLocal !== true;
+    const foreign = isRegional ? this.#chooseRegion(nowMs) : undefined;
+    if (isRegional && foreign === undefined && local.failover?.isAwaitingTarget)
+      return this.#wait(this.#deadlineAtMs - nowMs);
+    const service = foreign?.service ?? local;
+    const choice = this.#choose(service, foreign ? foreign.subset : this.subset, nowMs);
+    if (choice === undefined)
+      return this.#awaitsReplacement() ? this.#wait(this.#deadlineAtMs - nowMs) : "fail";
+    const { pauses, sessions } = this.context;
+    const pauseMs = pauses.waitMs(choice.load, this.#startedAtMs, this.#deadlineAtMs, nowMs);
+    if (pauseMs > 0) return this.#wait(pauseMs);
+    const { session } = service.settings;
+    if (session !== undefined && choice.load !== this.#home && !this.isPinned)
+      sessions?.begin(this.request, service, session, choice.load);
+    return choice;
+  }
+
+  /** Records that an endpoint did not serve the request. */
+  setBack(load: EndpointLoad, setback: Setback, nowMs: number): void {
+    // With ejection turned off, not even a single request leaves its priority because of an observation.
+    const counted = this.service.health.isEnabled ? setback : "busy";
+    this.failures = withSetback(this.failures, load, counted, this.retryAttempts === 1);
+    if (counted === "down") this.failover?.countUnreached(nowMs);
+  }
+
+  /** Records that an endpoint refused the request's stream. @returns whether that has happened to the request before */
+  countRefusal(): boolean {
+    const isRepeated = this.#wasRefused;
+    this.#wasRefused = true;
+    return isRepeated;
+  }
+
+  /** Whether another attempt would find a usable endpoint that it has not tried, in any backend or region. */
+  hasUntried(nowMs: number): boolean {
+    const { service, routing, failures } = this;
+    if (this.isPinned) return false;
+    const balancer = service.choiceOf(this.subset);
+    if (!service.health.isEnabled) return !balancer.isAvoided(failures.tried);
+    return (
+      balancer.canServe(failures.tried) ||
+      this.failover?.canRetry(service, routing?.decision, failures.down) === true ||
+      routing?.hasAlternative(failures, nowMs) === true
+    );
+  }
+
+  /** Whether an attempt tests an ejected endpoint, although the request could have gone elsewhere. */
+  isTrial(load: EndpointLoad, nowMs: number): boolean {
+    if (!isEjectedForRequests(load)) return false;
+    return (
+      (load !== this.#home || this.service.health.endsSessions(load)) && this.hasUntried(nowMs)
+    );
+  }
+
+  whyEmpty(): string {
+    const { service } = this;
+    const destination = this.#scope?.destination;
+    const load = service.loadOf(destination?.instance ?? "") ?? service.candidates[0];
+    return (
+      whyNoDestination(service, destination, load) ??
+      explainUnroutable(service, this.routing?.decision)
+    );
+  }
+
+  #wait(waitMs: number): "wait" {
+    this.waitMs = waitMs;
+    return "wait";
+  }
+
+  #choose(
+    service: UpstreamService,
+    subset: LabelSubset | undefined,
+    nowMs: number,
+  ): Choice | undefined {
+    const balancer = service.choiceOf(subset);
+    let load = this.#pick(service, balancer, nowMs);
+    let target = load && this.#targetOf(service, load.endpoint);
+    if (load !== undefined && target === undefined) {
+      const fits = ({ endpoint }: EndpointLoad): boolean => this.#fits(service, endpoint);
+      const { random } = this.context;
+      load = balancer.pickWithPort(nowMs, random, this.#keyFor(service), this.failures.tried, fits);
+      target = load && this.#targetOf(service, load.endpoint);
+    }
+    return load && target && { service, balancer, load, target };
+  }
+
+  #pick(
+    service: UpstreamService,
+    balancer: EndpointBalancer,
+    nowMs: number,
+  ): EndpointLoad | undefined {
+    const instance = this.#scope?.destination?.instance;
+    if (instance !== undefined) {
+      const only = usableInstance(service, instance);
+      // Count the attempt for the pinned instance's version, not the version that the traffic split chose.
+      if (only !== undefined) this.routing?.keepsSessionEndpoint(only, nowMs);
+      return only;
+    }
+    const { tried, spent } = this.failures;
+    if (this.#home !== undefined) return this.#home;
+    const key = this.#keyFor(service);
+    const load = service.pick(nowMs, this.context.random, key, tried, balancer, this.request);
+    if (load === undefined || tried.length === 0) return load;
+    if (balancer.candidates.includes(load) && !tried.includes(load)) return load;
+    // Every candidate has been tried. Another try comes before a backup, unless the request has given up on all of them.
+    const { priority } = load.endpoint;
+    const isPreferred = (one: EndpointLoad): boolean =>
+      !spent.includes(one) &&
+      (one.endpoint.priority < priority || tried.includes(load)) &&
+      balancer.usable.includes(one);
+    return tried.filter(isPreferred).sort(byPriority)[0] ?? load;
+  }
+
+  #keyFor(service: UpstreamService): number {
+    return service.isHashing ? this.context.hashOf(this.request, service) : 0;
+  }
+
+  #sessionAt(service: UpstreamService): EndpointLoad | undefined {
+    const { session } = service.settings;
+    if (session === undefined) return undefined;
+    return this.context.sessions?.endpointOf(this.request, service, session);
+  }
+
+  /** Returns the endpoint whose connect has just timed out, if the alternative is a backup that would reject the request. */
+  #findIrreplaceable(nowMs: number): EndpointLoad | undefined {
+    const { service, failures } = this;
+    const latest = failures.tried.at(-1);
+    const balancer = service.choiceOf(this.subset);
+    if (latest === undefined || failures.spent.length > 0 || failures.firstFailed) return undefined;
+    if (!service.waitsForBusy || balancer.isAtPrimaries || !balancer.ejected.includes(latest))
+      return undefined;
+    return service.health.isRejectedByBackup(this.request, nowMs) ? latest : undefined;
+  }
+
+  #findHome(nowMs: number): EndpointLoad | undefined {
+    const { service, request } = this;
+    const home = this.#sessionAt(service);
+    if (home === undefined) return undefined;
+    const { health } = service;
+    const balancer = service.choiceOf(this.subset);
+    const hasFailed = health.endsSessions(home) && !health.admits(home, request, true, nowMs);
+    if (hasFailed && balancer.canServe([])) return undefined;
+    const isRecalled =
+      home.endpoint.priority > balancer.primaryPriority &&
+      (balancer.isAtPrimaries ||
+        pickTrial(health, balancer, { request, picked: home, nowMs }) !== undefined);
+    return isRecalled || this.routing?.keepsSessionEndpoint(home, nowMs) === false
+      ? undefined
+      : home;
+  }
+
+  /** @returns the instances of another region that receive the attempt, or `undefined` to stay local */
+  #chooseRegion(nowMs: number): ForeignChoice<UpstreamService> | undefined {
+    const { service, request, failures } = this;
+    this.failover ??= this.#newFailover(nowMs);
+    const staysLocal =
+      failures.tried.length === 0 &&
+      (this.#home ?? pickTrial(service.health, service.choiceOf(this.subset), { request, nowMs }));
+    if (staysLocal) return undefined;
+    const foreign = this.failover.choose(service, this.routing?.decision, failures.down);
+    if (foreign === undefined || failures.tried.length > 0) return foreign;
+    const home = this.#sessionAt(foreign.service);
+    if (home && foreign.service.choiceOf(foreign.subset).usable.includes(home)) this.#home = home;
+    return foreign;
+  }
+
+  #newFailover(nowMs: number): RequestFailover {
+    const { service } = this;
+    const { traffic } = this.request;
+    // Below `minInstances`, each client stays in one region if the policy binds clients to instances.
+    const hasForeignHome =
+      service.settings.session !== undefined &&
+      service.failover?.allowed(traffic).some((one) => this.#sessionAt(one)) === true;
+    const draw = service.isHashing ? mix32(this.#keyFor(service)) / 2 ** 32 : this.context.random();
+    const targetOf: RequestFailover["targetOf"] = (one, load) => this.#targetOf(one, load.endpoint);
+    const query = { traffic, draw: hasForeignHome ? 0 : draw, targetOf };
+    return new RequestFailover(query, nowMs, this.#deadlineAtMs);
+  }
+
+  #targetOf(service: UpstreamService, endpoint: Endpoint): AttemptTarget | undefined {
+    const { traffic } = this.request;
+    const destination = this.#scope?.destination;
+    const port =
+      (this.context.hasFixedPort ? undefined : this.routing?.decision.port) ??
+      this.#scope?.port ??
+      (destination && portNameFor(endpoint, traffic, destination, service.settings.port));
+    const target = service.targetOf(endpoint, traffic, port);
+    return target && destination?.instance !== undefined
+      ? { ...target, key: pinnedPoolKey(target.key) }
+      : target;
+  }
+
+  /** Whether the endpoint has the instance id and the port that the request selects. */
+  #fits(service: UpstreamService, endpoint: Endpoint): boolean {
+    const { instance = endpoint.id } = this.#scope?.destination ?? {};
+    return instance === endpoint.id && this.#targetOf(service, endpoint) !== undefined;
+  }
+
+  #awaitsReplacement(): boolean {
+    const { service } = this;
+    const subset = this.isPinned ? undefined : this.subset;
+    return service.awaitsReplacement(subset, (endpoint) => this.#fits(service, endpoint));
+  }
+}
+
+function byPriority(a: EndpointLoad, b: EndpointLoad): number {
+  return a.endpoint.priority - b.endpoint.priority;
+}

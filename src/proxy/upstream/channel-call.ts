@@ -1,0 +1,159 @@
+import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import { drawFault } from "../../routing/core/fault.ts";
+import { operationOf, operationOfRule } from "../../routing/core/operation.ts";
+import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
+import type { RequestResult } from "../../shared/core/request-outcome.ts";
+import type { Clock } from "../../shared/timing/clock.ts";
+import { outcomeOfHttpStatus } from "../core/outcome.ts";
+import { RequestRouting } from "../request/request-routing.ts";
+import type { RequestRouter } from "../request/router.ts";
+import { Attempt, type SentRequest } from "../selection/attempt.ts";
+import { withUnready } from "../selection/failed-endpoints.ts";
+import { type Choice, Selection, type SelectionContext } from "../selection/selection.ts";
+import { countRequest } from "../telemetry/count-request.ts";
+import type {
+  CallAttempt,
+  CallPick,
+  CallRoute,
+  ChannelCall,
+  ChannelEndpoint,
+} from "./channel-balancing.ts";
+import type { BalancedEndpoint } from "./channel-endpoint.ts";
+import type { UpstreamService } from "./upstream-service.ts";
+
+export interface CallContext extends SelectionContext<SentRequest> {
+  readonly clock: Clock;
+  readonly called: UpstreamService;
+  readonly router: RequestRouter<SentRequest>;
+  endpointOf(load: EndpointLoad): BalancedEndpoint | undefined;
+  /** Makes gRPC pick again for its queued calls when the service changes, or after `waitMs`. */
+  pickLater(service: UpstreamService, waitMs: number): void;
+}
+
+/** Adapts one call of a gRPC channel, which has its own connections and retries, to `Selection`. */
+export class BalancedCall implements ChannelCall {
+  readonly #context: CallContext;
+  readonly #request: SentRequest;
+  readonly #startedAtMs: number;
+  #routing: RequestRouting<SentRequest> | undefined;
+  /** `undefined` while the call is routed to a service whose endpoints are not yet known. */
+  #selection: Selection<SentRequest> | undefined;
+  #latest: Choice | undefined;
+  #refusals = 0;
+
+  constructor(context: CallContext, request: SentRequest) {
+    this.#context = context;
+    this.#request = request;
+    this.#startedAtMs = context.clock.nowMs();
+    this.#decide(this.#startedAtMs);
+  }
+
+  get endpointId(): string {
+    return this.#latest?.load.endpoint.id ?? "";
+  }
+
+  get route(): CallRoute | undefined {
+    const routing = this.#routing;
+    if (routing === undefined) return undefined;
+    const { decision } = routing;
+    const { fault, attemptTimeoutMs = Number.POSITIVE_INFINITY } = decision.handling;
+    return {
+      decision,
+      drawFault: () => fault && drawFault(fault, attemptTimeoutMs, this.#context.random),
+      injected: (outcome: AttemptOutcome, delayMs: number) => routing.count(outcome, delayMs),
+    };
+  }
+
+  pick(unready: readonly ChannelEndpoint[]): CallPick | "wait" | "unconnected" | "fail" {
+    const context = this.#context;
+    const nowMs = context.clock.nowMs();
+    // Route again, because the newly known service may have its own rules.
+    if (this.#selection === undefined) this.#decide(nowMs);
+    const selection = this.#selection;
+    if (selection === undefined) return "wait";
+    if (this.#routing?.decision.redirect !== undefined) return "fail";
+    const choice = this.#choose(selection, unready as readonly BalancedEndpoint[], nowMs);
+    if (choice === "wait") context.pickLater(selection.service, selection.waitMs);
+    if (typeof choice === "string") return choice;
+    const endpoint = context.endpointOf(choice.load);
+    if (endpoint === undefined) return "unconnected";
+    if (unready.includes(endpoint)) return endpoint.isDown ? "unconnected" : "wait";
+    this.#latest = choice;
+    return { endpoint, begin: () => this.#begin(selection, choice) };
+  }
+
+  whyEmpty(): string {
+    return this.#selection?.whyEmpty() ?? "";
+  }
+
+  ended(result: RequestResult, latencyMs: number): void {
+    const { called } = this.#context;
+    const decision = this.#routing?.decision;
+    const chosen = this.#latest?.service ?? this.#selection?.service;
+    const operation =
+      (decision && operationOfRule(decision)) ??
+      operationOf("grpc", "", decision?.path ?? this.#request.path);
+    const { endpointId } = this;
+    countRequest({ endpointId, result, latencyMs, called, chosen, decision, operation });
+  }
+
+  #decide(nowMs: number): void {
+    const [context, request] = [this.#context, this.#request];
+    const { called, router } = context;
+    const target = { path: request.path, strippedPrefix: "" };
+    const routing =
+      called.rules && new RequestRouting(router, called, called.rules, request, target, nowMs);
+    const service = routing === undefined ? called : routing.service;
+    this.#routing = routing;
+    // gRPC enforces the call's deadline, and does not reveal it to a balancer.
+    const deadlineAtMs = Number.POSITIVE_INFINITY;
+    this.#selection =
+      service &&
+      new Selection(context, request, service, routing, undefined, this.#startedAtMs, deadlineAtMs);
+  }
+
+  #choose(
+    selection: Selection<SentRequest>,
+    unready: readonly BalancedEndpoint[],
+    nowMs: number,
+  ): Choice | "wait" | "fail" {
+    selection.route(nowMs);
+    const first = selection.next(nowMs);
+    if (typeof first === "string" || !unready.some(({ load }) => load === first.load)) return first;
+    // The states of the connections apply only to this pick, because they change while the call waits.
+    const { failures } = selection;
+    const down = unready.filter(({ isDown, upstream }) => isDown && upstream.health.isEnabled);
+    selection.failures = withUnready(failures, loadsOf(unready), loadsOf(down));
+    // A backend keeps its share of the calls while it connects.
+    if (down.length > 0) selection.route(nowMs);
+    const second = selection.next(nowMs);
+    selection.failures = failures;
+    return second;
+  }
+
+  #begin(selection: Selection<SentRequest>, choice: Choice): CallAttempt {
+    const { clock } = this.#context;
+    const attempt = new Attempt(selection, choice, clock.nowMs());
+    return {
+      reported: (report) => attempt.reported(report, clock.nowMs()),
+      responseBegan: () => {
+        attempt.headReceived(clock.nowMs());
+        attempt.streamBegan();
+      },
+      end: (end, status, refusedBy) => {
+        const nowMs = clock.nowMs();
+        attempt.refusedBy = refusedBy;
+        const detail = end === "refused" ? "it refused the stream" : "";
+        if (attempt.end(end, status, outcomeOfHttpStatus(status), detail, nowMs) === "failure")
+          attempt.setBack(end, nowMs);
+        // gRPC allows only a few attempts, so a call that is refused twice skips the other local instances.
+        if (end === "refused" && ++this.#refusals > 1 && attempt.cause === "connect")
+          selection.failover?.skipLocal();
+      },
+    };
+  }
+}
+
+function loadsOf(endpoints: readonly BalancedEndpoint[]): EndpointLoad[] {
+  return endpoints.map(({ load }) => load);
+}
