@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
   aSnapshot,
   ENDPOINT_A,
@@ -35,4 +35,28 @@ test("a draining endpoint gets no requests even if no other endpoint matches the
   );
   const subset = { labels: { version: "v2" }, without: [] };
   expect(upstreamOf(table).choiceOf(subset).candidates).toEqual([]);
+});
+
+test("a Policy disables ejection until it is deleted, also in an agent that starts from saved endpoints", () => {
+  const { table } = startOrdersWatch();
+  table.apply(aSnapshot([ENDPOINT_A]), TEST_EPOCH);
+  const live = vi.spyOn(upstreamOf(table), "setEjection");
+  const record = {
+    type: "service",
+    namespace: "default",
+    service: "orders",
+    settled: true,
+    defaults: undefined,
+  } as const;
+  const resources = [{ kind: "Policy", spec: '{"ejection":false}', revision: 1 }];
+  table.apply({ ...record, version: 1, resources }, TEST_EPOCH);
+  const saved = table.saved();
+  table.apply({ ...record, version: 2 }, TEST_EPOCH);
+  expect(live.mock.calls).toEqual([[false], [true]]);
+
+  const restarted = startOrdersWatch().table;
+  const entry = restarted.subscribe("default", "orders");
+  const restored = entry && vi.spyOn(entry.upstream, "setEjection");
+  restarted.restore(saved);
+  expect(restored?.mock.calls).toEqual([[false]]);
 });

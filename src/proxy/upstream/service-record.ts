@@ -1,6 +1,7 @@
 import { parseBalancing } from "../../balancing/core/balancing.ts";
 import type { EndpointUpdateResult } from "../../discovery/core/apply-result.ts";
 import type { EndpointsUpdate, ServiceUpdate } from "../../discovery/core/update.ts";
+import { isEjectionEnabled } from "../../routing/core/ejection-policy.ts";
 import { LIMITS_KIND } from "../../routing/core/limits/limit-spec.ts";
 import { readRules, routingResources } from "../../routing/schema/route-documents.ts";
 import type { ServiceDefaults } from "../../shared/core/instance.ts";
@@ -69,7 +70,10 @@ export function applyServiceDefaults(
   return reason;
 }
 
-/** Applies the service's routes and limits. @returns why the previous ones were kept, or `""` on success. */
+/**
+ * Applies the service's routes, limits and ejection setting.
+ * @returns why the previous routes or limits were kept, or `""` on success.
+ */
 export function applyServiceResources(
   record: ServiceRecord,
   resources: readonly DeliveredResource[] | undefined,
@@ -78,6 +82,7 @@ export function applyServiceResources(
   const former = record.resources?.filter(({ kind }) => kind === LIMITS_KIND) ?? [];
   const ofRoutes = followRoutes(record, resources, log);
   const { key, upstream } = record;
+  upstream.setEjection(isEjectionEnabled(resources));
   const json = resources?.find(({ kind }) => kind === LIMITS_KIND)?.spec;
   if (json === upstream.limits?.json) return ofRoutes;
   const limits = json === undefined ? undefined : readLimits(key, json, upstream.limits);

@@ -33,7 +33,11 @@ const elsewhere = z
 
 const POLICY: DocumentKind<z.infer<typeof policyDocumentSchema>> = {
   name: "a policy",
-  schema: policyDocumentSchema.extend({ weights: elsewhere, slowStart: elsewhere }),
+  schema: policyDocumentSchema.extend({
+    weights: elsewhere,
+    slowStart: elsewhere,
+    ejection: elsewhere,
+  }),
   example: '"service: orders" and "balancing: peak_ewma"',
 };
 

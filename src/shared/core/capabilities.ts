@@ -19,6 +19,7 @@ export const REPLICA_FEATURES = {
   "route-fallbacks": "a Route with a backend's `fallback`",
   "counted-guards": "the protection of Access, BackendTls and Rights from clients of NATS",
   "automatic-rollouts": "a Policy with `rollout`",
+  "ejection-policy": "a Policy with `ejection`",
   tap: "tapping the agents of all replicas, and a grant of `tap`",
   status: "showing the status of every agent at every replica",
   mirrors: "drains that wait for a stopped mirror",
@@ -33,6 +34,7 @@ export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly Re
 /**
  * `format-guard`: the agent leaves a last-known-good file of a later release untouched.
  * `resources`: reads the resources in a service's record.
+ * `ejection-policy`: applies a Policy's `ejection`.
  * `limits`: applies the kind `Limits`.
  * `routes`: applies the kinds `Route` and `Rollout`.
  * `route-backends`: reads `managedBy` in a `Route`, and a backend's `port` and `status`.
@@ -46,6 +48,7 @@ export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly Re
 export const AGENT_CAPABILITIES: readonly string[] = [
   "format-guard",
   "resources",
+  "ejection-policy",
   "routes",
   "limits",
   "route-backends",

@@ -43,6 +43,10 @@ const schema = z
       })
       .optional(),
     rollout: rolloutPolicyField.optional(),
+    ejection: z.boolean().optional().meta({
+      description:
+        "With `false`, callers never eject an instance, and only health checks move requests to a backup. Default: true.",
+    }),
     minInstances: z.int().min(1).max(100_000).optional().meta({
       description:
         "With fewer usable local instances, a proportional share of the requests fails over to the regions that list the service in `failover`. Default: 1.",
@@ -72,8 +76,12 @@ export const POLICY: ResourceKind<PolicySpec> = {
     "The load balancing policy of a service. Overrides the policy that the service's instances register.",
   schema,
   isForAgents: true,
+  // The other fields also reach agents of release 0.1, as service defaults and endpoint weights, or need a Region.
+  agentCapabilityOf: (spec) =>
+    (JSON.parse(spec) as PolicySpec).ejection === false ? "ejection-policy" : undefined,
   capabilityOf: (spec) => {
-    const { minInstances, rollout } = JSON.parse(spec) as PolicySpec;
+    const { ejection, minInstances, rollout } = JSON.parse(spec) as PolicySpec;
+    if (ejection !== undefined) return "ejection-policy";
     if (minInstances !== undefined) return "regions";
     return rollout ? "automatic-rollouts" : undefined;
   },

@@ -10,7 +10,7 @@ import {
   splitResourceKey,
 } from "../../../shared/core/resource.ts";
 import { findPendingAgents } from "./core/delivery.ts";
-import { describeResourceKey, POLICY_KIND } from "./core/revision.ts";
+import { describeResourceKey } from "./core/revision.ts";
 import type { ResourceKind } from "./kind.ts";
 import type { ResourceStore } from "./resource-store.ts";
 
@@ -110,17 +110,10 @@ export class ResourceDelivery {
     const version = imported
       ? view.serviceVersion
       : (this.#versions.get(key) ?? this.#discovery.version);
-    const kind = this.#kindOf(key);
-    // A Policy needs no agent capability, because it also reaches agents of release 0.1, as service defaults and
-    // endpoint weights.
-    const isNeeded = kind?.isForAgents === true && kind.name !== POLICY_KIND;
-    const capability = spec === undefined ? spec : (kind?.capabilityOf?.(spec) ?? kind?.capability);
-    // Agents receive a namespace's resource in the form of kinds that they already know.
-    const inherited = kind?.scope === "namespace" ? "resources" : undefined;
     return findPendingAgents(this.#discovery.agentsOf(service), {
       record: Math.min(view.serviceVersion, version),
       endpoints: Math.min(view.version, version),
-      capability: isNeeded ? (capability ?? "resources") : inherited,
+      capability: agentCapability(this.#kindOf(key), spec),
     });
   }
 
@@ -213,4 +206,16 @@ export class ResourceDelivery {
     const { kind } = splitResourceKey(key);
     return this.#kinds.find(({ name }) => name === kind);
   }
+}
+
+/** Returns the capability that an agent needs to apply a change. @param spec `undefined` for a deletion */
+function agentCapability(
+  kind: ResourceKind | undefined,
+  spec: string | undefined,
+): string | undefined {
+  if (kind?.agentCapabilityOf) return kind.agentCapabilityOf(spec ?? "{}");
+  // Agents receive a namespace's resource in the form of kinds that they already know.
+  if (!kind?.isForAgents) return kind?.scope === "namespace" ? "resources" : undefined;
+  const capability = spec === undefined ? spec : (kind.capabilityOf?.(spec) ?? kind.capability);
+  return capability ?? "resources";
 }

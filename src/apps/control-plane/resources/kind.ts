@@ -35,6 +35,8 @@ export interface ResourceKind<Spec = unknown> {
   readonly capability?: ReplicaCapability;
   /** Overrides `capability` for a spec with fields that a later release added. @param spec valid JSON of the kind */
   capabilityOf?(spec: string): ReplicaCapability | undefined;
+  /** Overrides both for agents. Returns `undefined` if any agent can apply the spec. @param spec `{}` for a deletion */
+  agentCapabilityOf?(spec: string): string | undefined;
   /** Returns the specs that agents receive, by kind. Default: the spec itself. @param spec JSON of any release */
   deliveredAs?(spec: string): Readonly<Record<string, string>> | undefined;
   /** For the scope `namespace`: returns the resources that agents receive for one service of the namespace. */

@@ -5,6 +5,7 @@ import { supportedBalancing } from "../../../discovery/core/xds/client-balancing
 import { isEnvoy, type XdsClientKind } from "../../../discovery/core/xds/client-kind.ts";
 import type { DiscoveryForFollowers } from "../../../discovery/follower.ts";
 import { rulesWithoutFilters } from "../../../discovery/view-rules.ts";
+import { isEjectionEnabled } from "../../../routing/core/ejection-policy.ts";
 import type { TrafficKind } from "../../../routing/core/port-choice.ts";
 import { isSelectedByRoute } from "../../../routing/core/split.ts";
 import {
@@ -126,7 +127,13 @@ export class XdsTopics {
       const protocol = clusterProtocol(endpoints, port, view.defaults?.protocol);
       const configured = clusterTlsOf(view, this.#options.trust?.());
       const tls = withImportedTls(configured, endpoints, TRAFFIC[protocol], port);
-      return { protocol, text: policyTextOf(view), hasSpare: hasSpareEndpoint(endpoints), tls };
+      return {
+        protocol,
+        text: policyTextOf(view),
+        hasSpare: hasSpareEndpoint(endpoints),
+        mayEject: isEjectionEnabled(view.resources),
+        tls,
+      };
     };
     const make = (client: XdsClientKind): TopicContent => {
       const { text, ...more } = settings();
@@ -219,7 +226,7 @@ export class XdsTopics {
         return { type, name, groups: client === "java" ? UNREACHABLE_GROUPS : [] };
       if (type !== "cluster") return { type, name };
       const balancing = supportedBalancing(client, "");
-      return { type, name, protocol: "grpc", balancing, hasSpare: false, client };
+      return { type, name, protocol: "grpc", balancing, hasSpare: false, mayEject: true, client };
     };
     const make = (client: XdsClientKind): TopicContent => ({
       resource: this.#encode(contentFor(client)),

@@ -52,6 +52,8 @@ export type XdsContent =
       readonly balancing: BalancingConfig;
       /** Whether another endpoint can receive the requests of an ejected endpoint. */
       readonly hasSpare: boolean;
+      /** `false` if the service's Policy disables ejection. */
+      readonly mayEject: boolean;
       readonly client: XdsClientKind;
       readonly tls?: ClusterTls;
     }

@@ -48,11 +48,13 @@ export function encodeCluster(content: ClusterContent): Uint8Array {
   }).finish();
 }
 
-function outliersOf({ client, hasSpare }: ClusterContent): Cluster["outlierDetection"] {
-  if (isEnvoy(client)) return ENVOY_OUTLIER_CONFIG;
+function outliersOf({ client, hasSpare, mayEject }: ClusterContent): Cluster["outlierDetection"] {
+  if (isEnvoy(client)) return mayEject ? ENVOY_OUTLIER_CONFIG : undefined;
   if (!allowsOutlierDetection(client)) return undefined;
   // Disabled rather than omitted, because Node's gRPC library ignores an update that only adds fields.
-  return hasSpare ? GRPC_OUTLIER_CONFIG : { ...GRPC_OUTLIER_CONFIG, enforcingFailurePercentage: 0 };
+  return mayEject && hasSpare
+    ? GRPC_OUTLIER_CONFIG
+    : { ...GRPC_OUTLIER_CONFIG, enforcingFailurePercentage: 0 };
 }
 
 /**
