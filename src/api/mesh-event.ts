@@ -2,7 +2,8 @@ import type { RemovalReason } from "../shared/core/endpoint.ts";
 
 /**
  * `silent`: an instance's lease ran out, but the instance is kept. `frozen` and `thawed`: lease expiry was suspended or
- * resumed, for one service or for all.
+ * resumed, for one service or for all. `to-backup` and `from-backup`: callers moved a service's requests to a backup, or
+ * back.
  */
 export type MeshEventKind =
   | RemovalReason
@@ -13,9 +14,11 @@ export type MeshEventKind =
   | "draining"
   | "undrained"
   | "frozen"
-  | "thawed";
+  | "thawed"
+  | "to-backup"
+  | "from-backup";
 
-/** A change to one instance, or to lease expiry for many instances. */
+/** A change to one instance, to lease expiry for many instances, or to the use of a service's backup. */
 export interface MeshEvent {
   /** A sequence number that starts at 0 when the replica starts. */
   readonly number: number;
@@ -31,6 +34,6 @@ export interface MeshEvent {
   readonly address: string;
   /** The instance's lease duration; 0 if the event applies to a whole service. */
   readonly leaseMs: number;
-  /** Why lease expiry is frozen, in a `frozen` event; `""` in all other events. */
+  /** Why lease expiry is frozen, or which caller moved its requests and why; `""` in all other events. */
   readonly reason: string;
 }

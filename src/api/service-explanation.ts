@@ -1,3 +1,4 @@
+import type { BackupMoveReport } from "../shared/core/backup-move.ts";
 import type { EndpointState } from "../shared/core/endpoint.ts";
 
 /**
@@ -19,8 +20,34 @@ export interface ServiceExplanation {
   readonly weights?: string;
   /** The imports to which the service can fail over, if any. The probabilities apply to requests that stay local. */
   readonly failoverTargets?: readonly string[] | undefined;
+  /** The callers that use a backup, followed by those that returned within the last hour. Unset if there are none. */
+  readonly backupMoves?: readonly BackupMoveExplanation[] | undefined;
   /** Ordered by id. */
   readonly endpoints: readonly EndpointExplanation[];
+}
+
+/** One caller's latest move to a backup, and its latest return. */
+export interface BackupMoveExplanation {
+  readonly agentId: string;
+  readonly isAtBackup: boolean;
+  readonly left: { readonly to: string; readonly evidence: string; readonly ageMs: number };
+  /** Precedes `left` while `isAtBackup` is true; `null` before the first return. */
+  readonly returned: { readonly evidence: string; readonly ageMs: number } | null;
+}
+
+export function explainBackupMove(
+  agentId: string,
+  move: BackupMoveReport,
+  wallMs: number,
+): BackupMoveExplanation {
+  const { isAtBackup, to, evidence, leftAtMs, returnEvidence, returnedAtMs } = move;
+  const ageOf = (atMs: number): number => Math.max(0, Math.round(wallMs - atMs));
+  return {
+    agentId,
+    isAtBackup,
+    left: { to, evidence, ageMs: ageOf(leftAtMs) },
+    returned: returnedAtMs === 0 ? null : { evidence: returnEvidence, ageMs: ageOf(returnedAtMs) },
+  };
 }
 
 /** The source and freshness of the endpoint list. */

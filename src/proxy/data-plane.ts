@@ -16,6 +16,7 @@ import { createEndpointSaver } from "../client/state-saver.ts";
 import type { AgentHello } from "../client/watch-source.ts";
 import type { MeshIdentity } from "../identity/mesh-identity.ts";
 import { routeTable } from "../routing/core/match.ts";
+import type { BackupMoveReport } from "../shared/core/backup-move.ts";
 import { type Address, type Health, NO_LOCALITY } from "../shared/core/instance.ts";
 import { type ServiceKey, serviceKey } from "../shared/core/names.ts";
 import {
@@ -34,6 +35,7 @@ import { foreignNamespaceWarning } from "./core/foreign-namespace.ts";
 import type { DataPlaneOptions } from "./data-plane-options.ts";
 import { FailoverMonitor } from "./failover/failover-monitor.ts";
 import type { FilterDependencies } from "./filters/filter-dependencies.ts";
+import { ReachabilityMonitor } from "./health/reachability.ts";
 import { SharedLimitSync } from "./limits/shared-limits.ts";
 import { MeshSecurity } from "./mesh-security.ts";
 import { TrustedProxies } from "./request/client-address.ts";
@@ -43,11 +45,11 @@ import { SessionAffinity, type SessionTokenSigner } from "./request/sessions.ts"
 import { createServiceLookups, MeshHostDetector } from "./request/undeclared-names.ts";
 import { settingsFor } from "./settings.ts";
 import { AccessLog } from "./telemetry/access-log.ts";
+import { BackupMoveReporter } from "./telemetry/backup-move-reporter.ts";
 import { TrafficReporter, withoutOperations } from "./telemetry/traffic-reporter.ts";
 import { directUplink, type Uplink, type UplinkFactory } from "./uplink.ts";
 import { AllowedSockets } from "./upstream/allowed-sockets.ts";
 import { poolKey } from "./upstream/attempt-target.ts";
-import { ReachabilityMonitor } from "./health/reachability.ts";
 import { type ClosePoolConnections, LongConnectionCloser } from "./upstream/long-connections.ts";
 import { ServiceTable } from "./upstream/service-table.ts";
 import { SessionDrains } from "./upstream/session-drains.ts";
@@ -110,6 +112,8 @@ export class DataPlane {
   #watch: Uplink | undefined;
   #registrations: RegistrationClient | undefined;
   readonly #traffic = new TrafficReporter();
+  readonly #moveReporter: BackupMoveReporter;
+  #backupMoves: readonly BackupMoveReport[] = [];
   #needsLegacyStatus = false;
   #hasReportedEarly = false;
   readonly #failoverMonitor: FailoverMonitor;
@@ -133,6 +137,7 @@ export class DataPlane {
     const { accessLog = new AccessLog(log) } = options;
     this.#options = options;
     this.#deps = deps;
+    this.#moveReporter = new BackupMoveReporter(clock, log);
     this.#client = new ControlPlaneClient(config.controlPlane, deps);
     this.#sockets = new AllowedSockets(config.unixSockets, deps.network?.machine);
     const locating = { controlPlanes: config.controlPlane, prober, clock, log };
@@ -218,6 +223,13 @@ export class DataPlane {
     return this.#registrations?.views() ?? [];
   }
 
+  /** Logs new moves to and from backups. @returns the current and recent moves of this process and its workers */
+  reviewBackupMoves(): readonly BackupMoveReport[] {
+    const own = this.#moveReporter.review(this.table.upstreams());
+    this.#backupMoves = this.#watch?.shareBackupMoves?.(own) ?? own;
+    return this.#backupMoves;
+  }
+
   get replicas(): readonly string[] {
     return this.#client.addresses;
   }
@@ -273,6 +285,7 @@ export class DataPlane {
         return this.#options.config.operations ? all : all.map(withoutOperations);
       });
       this.#watch?.reportDemand(() => limits.takeDemand());
+      this.reviewBackupMoves();
       this.#reviewNamespace();
       this.table.review(clock.nowMs());
       const failovers = this.#failoverMonitor.review(clock.nowMs());
@@ -390,6 +403,9 @@ export class DataPlane {
   /** Leaves the control plane and saves the known endpoints. Stop accepting requests first. */
   async stop(): Promise<void> {
     this.#cancelTraffic();
+    // A short-lived program can stop before its next periodic report.
+    if (this.reviewBackupMoves().length > 0)
+      this.#announced?.watch.reportStatus(() => this.#status());
     this.table.expireRestarts(Number.POSITIVE_INFINITY);
     this.security?.stop();
     await this.#watch?.stop();
@@ -461,6 +477,7 @@ export class DataPlane {
       setupWarnings: [this.#namespaceWarning ?? [], status?.setupWarnings() ?? []].flat(),
       dockerProblems: status?.dockerProblems() ?? [],
       failovers: this.#failovers,
+      backupMoves: this.#backupMoves,
     };
   }
 

@@ -1,4 +1,5 @@
 import type { EndpointWatch, EndpointWatchOptions } from "../client/endpoint-watch.ts";
+import type { BackupMoveReport } from "../shared/core/backup-move.ts";
 import type { FailoverReport } from "../shared/core/status-report.ts";
 import type { SharedLimitSync } from "./limits/shared-limits.ts";
 import type { ServiceTable } from "./upstream/service-table.ts";
@@ -18,6 +19,8 @@ export type Uplink = Pick<
 > & {
   /** Passes on this process's failover state. @returns the state that this process reports for the agent */
   shareFailovers?(own: readonly FailoverReport[]): readonly FailoverReport[];
+  /** Passes on this process's moves to backups. @returns the moves that this process reports for the agent */
+  shareBackupMoves?(own: readonly BackupMoveReport[]): readonly BackupMoveReport[];
 };
 
 export interface UplinkOptions {

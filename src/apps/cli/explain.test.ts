@@ -1,6 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 import { anEndpoint } from "../../../test/support/client/endpoint-updates.ts";
+import { BACKUP_MOVE } from "../../../test/support/proxy/backup-move.ts";
 import type { ApiResponse } from "../../api/control-plane-api.ts";
 import type { EndpointExplanation, ServiceExplanation } from "../../api/service-explanation.ts";
 
@@ -162,3 +163,30 @@ test.each(["explain", "explain orders --client", "explain orders --agent here"])
     expect(await cli.run(line)).toBe(2);
   },
 );
+
+test("`weir explain --agent` shows the current move to a backup and the latest return, also as JSON", async () => {
+  const left = { to: "the backup b", evidence: "a failed", ageMs: 4_000 };
+  const backupMoves = [
+    { agentId: "web", isAtBackup: true, left, returned: { evidence: "a answered", ageMs: 9_000 } },
+  ];
+  cli.agentAnswer = () => ({ status: 200, body: JSON.stringify({ ...EXPLANATION, backupMoves }) });
+  await cli.run("explain orders --agent 127.0.0.1:15000 -o json");
+  expect(JSON.parse(cli.out).backupMoves).toEqual(backupMoves);
+  await cli.run("explain orders --agent 127.0.0.1:15000");
+  expect(cli.said).toContain("web returned from a backup 9s ago: a answered");
+  expect(cli.said).toContain(
+    "web moved its requests to the backup b 4s ago, and has not returned: a failed",
+  );
+});
+
+test("`weir explain` shows three of the reported moves to a backup, and counts all", async () => {
+  cli.api.explanation = RESPONSE;
+  const empty = await cli.api.status.getReportedStatus({ namespace: "", service: "" });
+  const move = { ...BACKUP_MOVE, leftAtMs: cli.clock.wallMs() - 4_000 };
+  const backupMoves = [1, 2, 3, 4].map((i) => ({ agentId: `web-${i}`, move }));
+  cli.api.status = { getReportedStatus: async () => ({ ...empty, backupMoves }) };
+  expect(await cli.run("explain orders")).toBe(0);
+  expect(cli.said).toContain("web-3 moved its requests to the backup b 4s ago");
+  expect(cli.said).not.toContain("web-4");
+  expect(cli.said).toContain("4 callers report a move (still at a backup: 4)");
+});

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { z } from "zod";
 import type { ApiResponse } from "../../api/control-plane-api.ts";
-import type { ServiceExplanation } from "../../api/service-explanation.ts";
+import { explainBackupMove, type ServiceExplanation } from "../../api/service-explanation.ts";
 import type { ExplainRouteResponse } from "../../gen/weir/v1/route.ts";
 import { formatAddress } from "../../shared/core/instance.ts";
 import { serviceKey } from "../../shared/core/names.ts";
@@ -14,8 +14,9 @@ import {
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
-import { explanationNotes, explanationTable } from "./explanation-text.ts";
+import { backupMoveNotes, explanationNotes, explanationTable } from "./explanation-text.ts";
 import { printJson } from "./output.ts";
+import { ignoreLookupError } from "./resources/idle-guards.ts";
 import {
   addRequestFlags,
   type ExplainRequestFlags,
@@ -44,6 +45,16 @@ const PAGE: z.ZodType<ServiceExplanation> = z.object({
   }),
   picks: z.number(),
   failoverTargets: z.array(z.string()).optional(),
+  backupMoves: z
+    .array(
+      z.object({
+        agentId: z.string(),
+        isAtBackup: z.boolean(),
+        left: z.object({ to: z.string(), evidence: z.string(), ageMs: z.number() }),
+        returned: z.object({ evidence: z.string(), ageMs: z.number() }).nullable(),
+      }),
+    )
+    .optional(),
   endpoints: z.array(
     z.object({
       id: z.string(),
@@ -113,6 +124,7 @@ function print(
   route: ExplainRouteResponse | undefined,
 ): void {
   if (route !== undefined) terminal.out(routeExplanationText(route, terminal.hasColours));
+  for (const note of backupMoveNotes(explanation)) terminal.say(note);
   // A route rule handles the described request, so the table of service-wide traffic shares would be misleading.
   if (route?.steps.length && hasRequestFlags(options)) return;
   if (route?.steps.length)
@@ -133,7 +145,17 @@ async function ask(
   if (agent === undefined) {
     return withApi(context, options, async (api) => {
       const response = await api.discovery.explain({ namespace, service, key: client ?? "" });
-      const explanation = explanationOf(serviceKey(namespace, service), response);
+      // An older server lacks this call, and the call needs the `list` permission. The rest is useful without it.
+      const reported = await api.status
+        .getReportedStatus({ namespace, service })
+        .catch((error) => void ignoreLookupError(error));
+      const backupMoves = (reported?.backupMoves ?? []).flatMap(({ agentId, move }) =>
+        move === undefined ? [] : explainBackupMove(agentId, move, context.clock.wallMs()),
+      );
+      const explanation = {
+        ...explanationOf(serviceKey(namespace, service), response),
+        ...(backupMoves.length > 0 && { backupMoves }),
+      };
       const route = await fetchRouteExplanation(api, { namespace, service }, options);
       return route && (route.steps.length > 0 || hasRequestFlags(options))
         ? [explanation, route]

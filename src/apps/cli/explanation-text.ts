@@ -77,6 +77,27 @@ export function explanationNotes(
   return notes.map(printable);
 }
 
+/** The callers of one service mostly report the same evidence. */
+const MAX_MOVES_SHOWN = 3;
+
+export function backupMoveNotes({ backupMoves = [] }: ServiceExplanation): string[] {
+  const notes = backupMoves
+    .slice(0, MAX_MOVES_SHOWN)
+    .flatMap(({ agentId, isAtBackup, left, returned }) => {
+      const departure = `${agentId} moved its requests to ${left.to} ${formatDuration(left.ageMs)} ago${isAtBackup ? ", and has not returned" : ""}: ${left.evidence}`;
+      if (returned === null) return [departure];
+      const back = `${agentId} returned from a backup ${formatDuration(returned.ageMs)} ago: ${returned.evidence}`;
+      return isAtBackup ? [back, departure] : [departure, back];
+    });
+  if (backupMoves.length > MAX_MOVES_SHOWN) {
+    const count = backupMoves.filter(({ isAtBackup }) => isAtBackup).length;
+    notes.push(
+      `${backupMoves.length} callers report a move (still at a backup: ${count}); -o json lists them`,
+    );
+  }
+  return notes.map(printable);
+}
+
 function nextText({ probability, reason }: EndpointExplanation): string {
   if (probability > 0 && probability < 0.01) return "<1 %";
   if (probability > 0.99 && probability < 1) return ">99 %";

@@ -27,7 +27,7 @@ export function EventsView({ query }: { query: ViewAddress["query"] }) {
   return [
     h("div", { class: "bar" }, [
       h("h1", {}, "Events"),
-      h("p", { class: "summary" }, h("span", {}, "instance changes since this server started")),
+      h("p", { class: "summary" }, h("span", {}, "changes since this server started")),
       h("div", { class: "filters" }, [
         h("label", { class: "check" }, [
           h("input", {

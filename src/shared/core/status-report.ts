@@ -1,8 +1,10 @@
 /** The status that agents report to the control plane. `proto/weir/v1/status.proto` documents the fields. */
+import { type BackupMoveReport, compareMoves } from "./backup-move.ts";
 import { printableAscii, truncateText } from "./text.ts";
 
 /** These limits keep a report well below the 1 MiB of a NATS message. */
 const MAX_ENTRIES = 100;
+const MAX_BACKUP_MOVES = 50;
 const MAX_TEXT_LENGTH = 300;
 
 export interface HealthCheckReport {
@@ -63,6 +65,7 @@ export interface LocalStatus {
   readonly setupWarnings: readonly SetupWarning[];
   readonly dockerProblems: readonly DockerProblem[];
   readonly failovers: readonly FailoverReport[];
+  readonly backupMoves: readonly BackupMoveReport[];
   /** Unset if all problems are listed. */
   readonly omittedCount?: number | undefined;
 }
@@ -78,6 +81,10 @@ export interface ReportedStatus {
   readonly saveErrors: readonly { readonly agentId: string; readonly error: string }[];
   readonly setupWarnings: readonly (SetupWarning & { readonly agentId: string })[];
   readonly dockerProblems: readonly (DockerProblem & { readonly agentId: string })[];
+  readonly backupMoves: readonly {
+    readonly agentId: string;
+    readonly move: BackupMoveReport | undefined;
+  }[];
   readonly unknownNames: readonly {
     readonly service: string;
     readonly count: number;
@@ -93,6 +100,7 @@ export const EMPTY_STATUS: LocalStatus = {
   setupWarnings: [],
   dockerProblems: [],
   failovers: [],
+  backupMoves: [],
 };
 
 function isBlocked({ isUnreachable, isForbidden, isCaller }: FailoverReport): boolean {
@@ -148,6 +156,7 @@ export function sanitizeStatus({
   setupWarnings,
   dockerProblems,
   failovers,
+  backupMoves,
   omittedCount = 0,
 }: LocalStatus): LocalStatus {
   const problems = [
@@ -157,8 +166,9 @@ export function sanitizeStatus({
     dockerProblems,
     failovers,
   ];
+  const omittedMoves = countExcess([backupMoves.filter((one) => one.isAtBackup)], MAX_BACKUP_MOVES);
   return {
-    omittedCount: omittedCount + countExcess(problems, MAX_ENTRIES) || undefined,
+    omittedCount: omittedCount + omittedMoves + countExcess(problems, MAX_ENTRIES) || undefined,
     instances: problemsFirst(instances).slice(0, MAX_ENTRIES).map(sanitizeInstance),
     closedPorts: closedPorts
       .slice(0, MAX_ENTRIES)
@@ -181,6 +191,7 @@ export function sanitizeStatus({
         description: sanitizeText(description),
         isBlocking,
       })),
+    backupMoves: backupMoves.toSorted(compareMoves).slice(0, MAX_BACKUP_MOVES).map(sanitizeMove),
     failovers: failovers
       .toSorted(
         (a, b) =>
@@ -192,6 +203,20 @@ export function sanitizeStatus({
         target: sanitizeText(one.target),
         reason: sanitizeText(one.reason),
       })),
+  };
+}
+
+function sanitizeMove(move: BackupMoveReport): BackupMoveReport {
+  // Replicas share reports as JSON, which has no NaN or infinity.
+  const time = (ms: number): number => (Number.isSafeInteger(ms) && ms > 0 ? ms : 0);
+  return {
+    service: move.service,
+    isAtBackup: move.isAtBackup,
+    to: sanitizeText(move.to),
+    evidence: sanitizeText(move.evidence),
+    leftAtMs: time(move.leftAtMs),
+    returnEvidence: sanitizeText(move.returnEvidence),
+    returnedAtMs: time(move.returnedAtMs),
   };
 }
 

@@ -9,6 +9,7 @@ export function statusReportToWire(report: StatusReport): wire.StatusReport {
     setupWarnings: [...report.setupWarnings],
     dockerProblems: [...report.dockerProblems],
     failovers: [...report.failovers],
+    backupMoves: [...report.backupMoves],
     omittedCount: report.omittedCount ?? 0,
   };
 }
@@ -20,6 +21,7 @@ export function reportedStatusToWire(status: ReportedStatus): wire.GetReportedSt
     saveErrors: [...status.saveErrors],
     setupWarnings: [...status.setupWarnings],
     dockerProblems: [...status.dockerProblems],
+    backupMoves: [...status.backupMoves],
     unknownNames: [...status.unknownNames],
     omittedCount: status.omittedCount,
   };

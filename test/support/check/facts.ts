@@ -48,6 +48,7 @@ export function healthyFacts(): CheckFacts {
       saveErrors: [],
       setupWarnings: [],
       dockerProblems: [],
+      backupMoves: [],
       omittedCount: 0,
       unknownNames: [],
     },

@@ -47,6 +47,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
       saveErrors: [],
       setupWarnings: [],
       dockerProblems: [],
+      backupMoves: [],
       omittedCount: 0,
       unknownNames: [],
     }),

@@ -129,6 +129,7 @@ export function aFailoverAgent(config: Partial<DataPlaneConfig> = {}, saved?: Sa
     cut,
     pass,
     send,
+    backupMoves: () => reports.at(-1)?.backupMoves ?? [],
     failovers: () => reports.at(-1)?.failovers ?? [],
     publish(service: string, endpoints: Endpoint[], specs: Record<string, object>): void {
       const resources = Object.entries(specs).map(([kind, spec]) => ({

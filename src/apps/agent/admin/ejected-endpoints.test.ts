@@ -17,7 +17,7 @@ test("the admin port shows which endpoints this agent cannot connect to, and why
   const upstream = upstreamOf(table);
   const load = [...upstream.loads].find(({ endpoint }) => endpoint.id === "b");
   if (load === undefined) throw new Error("b is missing");
-  upstream.eject(load, { why: "no connection within 250 ms", sinceMs: clock.nowMs() });
+  upstream.health.refused(load, "no connection within 250 ms", clock.nowMs());
   clock.advance(700);
   const metrics = agentMetrics({
     version: "test",
@@ -37,6 +37,7 @@ test("the admin port shows which endpoints this agent cannot connect to, and why
     },
   });
   const pages = adminPages({
+    backupMovesOf: () => [],
     agentId: () => "a1",
     version: "test",
     config: () => ({}),

@@ -35,7 +35,7 @@ export function explainPage(
     key,
   );
   const isBypassed =
-    (upstream.fallback?.().length ?? 0) > 0 && !endpoints.some(({ load }) => isUsable(load));
+    upstream.diversions.isAtFallback && !endpoints.some(({ load }) => isUsable(load));
   const isTcp = endpoints.some(({ load }) => load.endpoint.ports[0]?.protocol === "tcp");
   const failoverTargets = (upstream.failover?.allowed(isTcp ? "tcp" : "http") ?? []).flatMap(
     ({ imported }) => (imported && importKey(imported.service, imported.region)) ?? [],

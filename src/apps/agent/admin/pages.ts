@@ -1,3 +1,4 @@
+import type { BackupMoveExplanation } from "../../../api/service-explanation.ts";
 import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import { whyNotCandidate } from "../../../balancing/core/reason.ts";
 import type { ConnectionState } from "../../../client/connection-loop.ts";
@@ -33,6 +34,8 @@ export interface AdminPagesInput {
   readonly instances: () => readonly RegistrationView[];
   readonly watch: () => ConnectionState;
   readonly nowMs: () => number;
+  /** Returns the agent's current or recent move to a backup of the service. */
+  readonly backupMovesOf: (service: string) => readonly BackupMoveExplanation[];
   readonly tap: RequestTap;
   /** Returns the local services for which this agent accepts inbound requests. */
   readonly inboundServices: () => readonly string[];
@@ -52,7 +55,9 @@ export function adminPages(input: AdminPagesInput): SyncAdminRoutes {
     "/endpoints": ({ query }) => json(endpointsPage(input, query.get("service"))),
     "/explain": ({ query }) => {
       const entry = requireKnownService(input.services(), query.get("service"));
-      return json(explainPage(entry, query.get("key"), input.watch(), input.nowMs()));
+      const page = explainPage(entry, query.get("key"), input.watch(), input.nowMs());
+      const backupMoves = input.backupMovesOf(entry.key);
+      return json({ ...page, ...(backupMoves.length > 0 && { backupMoves }) });
     },
     "/traffic": ({ query }) => {
       const name = query.get("service");

@@ -1,3 +1,4 @@
+import { explainBackupMove } from "../../../api/service-explanation.ts";
 import { DataPlane, type DataPlaneDependencies } from "../../../proxy/data-plane.ts";
 import { AccessLog, type Tap } from "../../../proxy/telemetry/access-log.ts";
 import { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
@@ -224,6 +225,11 @@ export class MeshProxy {
       instances: () => this.plane.instances(),
       watch: () => this.plane.connection,
       nowMs: () => clock.nowMs(),
+      backupMovesOf: (key) =>
+        this.plane
+          .reviewBackupMoves()
+          .filter(({ service }) => service === key)
+          .map((move) => explainBackupMove(this.#id, move, clock.wallMs())),
       tap: this.tap,
       inboundServices: () => this.instances.services(),
     });

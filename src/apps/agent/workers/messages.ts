@@ -2,6 +2,7 @@ import type { ServiceUpdate } from "../../../discovery/core/update.ts";
 import type { Svid } from "../../../identity/mesh-identity.ts";
 import type { AcmeCertificateState } from "../../../proxy/gateway.ts";
 import type { LimitShare } from "../../../routing/core/limits/limit-spec.ts";
+import type { BackupMoveReport } from "../../../shared/core/backup-move.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
@@ -77,6 +78,7 @@ export type ToPrimary =
   /** Sent once a second, even without traffic. */
   | { readonly type: "traffic"; readonly traffic: readonly ServiceTraffic[] }
   | { readonly type: "failovers"; readonly reports: readonly FailoverReport[] }
+  | { readonly type: "backup-moves"; readonly reports: readonly BackupMoveReport[] }
   | { readonly type: "demand"; readonly demands: readonly ProcessDemand[] }
   | { readonly type: "answer"; readonly id: number; readonly answer: WorkerResponses[WorkerQuery] }
   | { readonly type: "tapped"; readonly records: readonly unknown[] };

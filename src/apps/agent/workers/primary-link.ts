@@ -1,6 +1,7 @@
 import type { ConnectionState } from "../../../client/connection-loop.ts";
 import type { EndpointsUpdate } from "../../../discovery/core/update.ts";
 import type { Uplink, UplinkOptions } from "../../../proxy/uplink.ts";
+import type { BackupMoveReport } from "../../../shared/core/backup-move.ts";
 import { EMPTY_DIGEST } from "../../../shared/core/digest.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
@@ -19,6 +20,7 @@ export class PrimaryLink implements Uplink {
   readonly #send: (message: ToPrimary) => void;
   readonly #endpoints = new Map<ServiceKey, Map<string, Endpoint>>();
   #hadFailovers = false;
+  #hadBackupMoves = false;
 
   constructor(options: UplinkOptions, send: (message: ToPrimary) => void) {
     this.options = options;
@@ -57,6 +59,12 @@ export class PrimaryLink implements Uplink {
   shareFailovers(reports: readonly FailoverReport[]): readonly FailoverReport[] {
     if (this.#hadFailovers || reports.length > 0) this.#send({ type: "failovers", reports });
     this.#hadFailovers = reports.length > 0;
+    return [];
+  }
+
+  shareBackupMoves(reports: readonly BackupMoveReport[]): readonly BackupMoveReport[] {
+    if (this.#hadBackupMoves || reports.length > 0) this.#send({ type: "backup-moves", reports });
+    this.#hadBackupMoves = reports.length > 0;
     return [];
   }
 

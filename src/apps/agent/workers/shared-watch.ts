@@ -5,9 +5,11 @@ import type {
 } from "../../../client/endpoint-watch.ts";
 import type { Uplink, UplinkFactory, UplinkOptions } from "../../../proxy/uplink.ts";
 import { type LimitShare, MAX_DEMANDS } from "../../../routing/core/limits/limit-spec.ts";
+import type { BackupMoveReport } from "../../../shared/core/backup-move.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { FailoverReport } from "../../../shared/core/status-report.ts";
+import { mergeBackupMoves } from "./core/merge-backup-moves.ts";
 import { mergeFailovers } from "./core/merge-failovers.ts";
 import {
   divideRateLimits,
@@ -36,6 +38,7 @@ export class SharedWatch {
   /** The last rate limit demand of each process. The key `undefined` stands for the primary. */
   readonly #demands = new Map<WorkerSubscriptions | undefined, readonly ProcessDemand[]>();
   readonly #failovers = new Map<WorkerSubscriptions, readonly FailoverReport[]>();
+  readonly #backupMoves = new Map<WorkerSubscriptions, readonly BackupMoveReport[]>();
   #sums = sumDemands([]);
   #parts = new Map<string, number>();
   #open: (UplinkOptions & { readonly watch: EndpointWatch }) | undefined;
@@ -64,6 +67,7 @@ export class SharedWatch {
         this.#views.delete(view);
         this.#demands.delete(view);
         this.#failovers.delete(view);
+        this.#backupMoves.delete(view);
         for (const key of view.keys) {
           this.#open?.watch.reportRequests(key, endpointsOf(view, key));
           view.forget(key);
@@ -87,6 +91,7 @@ export class SharedWatch {
         );
     } else if (message.type === "unsubscribe") view.forget(message.key);
     else if (message.type === "failovers") this.#failovers.set(view, message.reports);
+    else if (message.type === "backup-moves") this.#backupMoves.set(view, message.reports);
     else if (message.type === "traffic") {
       if (watch.state.isConnected) watch.reportTraffic(() => message.traffic);
       else this.#open.onReportsDropped?.(message.traffic.length);
@@ -159,6 +164,7 @@ export class SharedWatch {
       reportTraffic: (take) => watch.reportTraffic(take),
       becameIdle: (key, endpoint) => watch.reportRequests(key, [endpoint]),
       shareFailovers: (own) => mergeFailovers([own, ...this.#failovers.values()].flat()),
+      shareBackupMoves: (own) => mergeBackupMoves([own, ...this.#backupMoves.values()].flat()),
       reportDemand: () => {
         limits.apply({ shares: this.#sharesOf(undefined, limits.takeDemand(true)), toWatch: [] });
         watch.reportDemand(() =>

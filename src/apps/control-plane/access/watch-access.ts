@@ -204,7 +204,7 @@ class GuardedWatch implements WatchSession {
 
   /** Accepts only the instances that the agent may register, and the ports of services that the agent may watch. */
   reportStatus(report: StatusReport): void {
-    const { instances, closedPorts, setupWarnings, failovers, ...unrestricted } =
+    const { instances, closedPorts, setupWarnings, failovers, backupMoves, ...unrestricted } =
       sanitizeStatus(report);
     const may = (verb: "register" | "watch", service: string): boolean => {
       const names = service.split("/", 3);
@@ -221,6 +221,7 @@ class GuardedWatch implements WatchSession {
       closedPorts: closedPorts.filter(({ service }) => may("watch", service)),
       setupWarnings: setupWarnings.filter(({ service }) => may("register", service)),
       failovers: failovers.filter(({ service }) => may("watch", service)),
+      backupMoves: backupMoves.filter(({ service }) => may("watch", service)),
       ...unrestricted,
     });
   }

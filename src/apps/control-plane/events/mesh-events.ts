@@ -3,9 +3,11 @@ import { hlcWallMs } from "../../../registry/core/hlc.ts";
 import type { InstanceRecord } from "../../../registry/core/record.ts";
 import type { RegistryObserver } from "../../../registry/core/registry-listener.ts";
 import type { FrozenScope } from "../../../registry/core/self-preservation.ts";
+import type { BackupMoveReport } from "../../../shared/core/backup-move.ts";
 import type { EndpointState, RemovalReason } from "../../../shared/core/endpoint.ts";
 import { formatAddress, type Instance } from "../../../shared/core/instance.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
+import { BackupEvents } from "./backup-events.ts";
 
 /** Enough for a deploy of a few hundred instances, each of which produces two to four events. */
 const MAX_EVENTS = 1_000;
@@ -26,25 +28,38 @@ interface StoredMeshEvent {
   readonly scope?: Pick<FrozenScope, "scope" | "reason">;
 }
 
-/** A log of the recent instance events of all replicas, since this replica started. */
+/** A log of the recent events of all replicas, since this replica started. */
 export class MeshEvents implements RegistryObserver {
   readonly #clock: Clock;
   readonly #startedAtMs: number;
-  /** A ring buffer: event `n` is at index `n % MAX_EVENTS`. */
+  /** A ring buffer: its `n`th event is at index `n % MAX_EVENTS`. */
   readonly #events: StoredMeshEvent[] = [];
+  readonly #backups: BackupEvents;
   #count = 0;
+  #nextNumber = 0;
   #frozen: ReadonlyMap<string, FrozenScope> = new Map();
 
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#startedAtMs = clock.wallMs();
+    this.#backups = new BackupEvents(this.#startedAtMs, () => this.#nextNumber++);
   }
 
   /** Newest first. */
   latest(count: number): MeshEvent[] {
     const next = this.#count % MAX_EVENTS;
     const ordered = [...this.#events.slice(next), ...this.#events.slice(0, next)];
-    return ordered.reverse().slice(0, count).map(asEvent);
+    return [...ordered.reverse().slice(0, count).map(asEvent), ...this.#backups.all()]
+      .sort((a, b) => b.number - a.number)
+      .slice(0, Math.min(count, MAX_EVENTS));
+  }
+
+  backupMoveReported(
+    agentId: string,
+    move: BackupMoveReport,
+    former: BackupMoveReport | undefined,
+  ): void {
+    this.#backups.reported(agentId, move, former, this.#clock.wallMs());
   }
 
   upserted(record: InstanceRecord, former: EndpointState | undefined): void {
@@ -79,7 +94,7 @@ export class MeshEvents implements RegistryObserver {
   #put(what: Pick<StoredMeshEvent, "kind" | "instance" | "scope">): void {
     this.#events[this.#count % MAX_EVENTS] = {
       ...what,
-      number: this.#count,
+      number: this.#nextNumber++,
       atMs: this.#clock.wallMs(),
     };
     this.#count++;

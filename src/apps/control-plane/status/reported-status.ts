@@ -1,4 +1,5 @@
 import type { Discovery } from "../../../discovery/discovery.ts";
+import { compareMoves } from "../../../shared/core/backup-move.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import {
   blockingFirst,
@@ -46,6 +47,9 @@ export function collectReportedStatus(
   const dockerProblems = agents.flatMap(({ agentId, report }) =>
     name === "" ? report.dockerProblems.map((problem) => ({ agentId, ...problem })) : [],
   );
+  const backupMoves = agents.flatMap(({ agentId, report }) =>
+    name === "" ? [] : report.backupMoves.filter(isWanted).map((move) => ({ agentId, move })),
+  );
   const listed = name === "" ? instances.filter(hasInstanceProblem) : problemsFirst(instances);
   const problems = [
     instances.filter(hasInstanceProblem),
@@ -62,6 +66,7 @@ export function collectReportedStatus(
     saveErrors: saveErrors.sort(byAgentId).slice(0, MAX_LISTED),
     setupWarnings: setupWarnings.sort(byAgentId).slice(0, MAX_LISTED),
     dockerProblems: blockingFirst(dockerProblems.sort(byAgentId)).slice(0, MAX_LISTED),
+    backupMoves: backupMoves.sort((a, b) => compareMoves(a.move, b.move)).slice(0, MAX_LISTED),
     unknownNames: traffic.store.unknown
       .calls(traffic.clock.nowMs())
       .map(({ name: service, recentCount: count, source }) => ({ service, count, source }))

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { BackupMoveReport } from "../../../shared/core/backup-move.ts";
 import {
   EMPTY_STATUS,
   type FailoverReport,
@@ -47,6 +48,19 @@ const sharedSchema = z.object({
     dockerProblems: z
       .array(z.object({ container: text, description: text, isBlocking: z.boolean() }))
       .default([]),
+    backupMoves: z
+      .array(
+        z.object({
+          service: text,
+          isAtBackup: z.boolean(),
+          to: text,
+          evidence: text,
+          leftAtMs: z.number(),
+          returnEvidence: text,
+          returnedAtMs: z.number(),
+        }),
+      )
+      .default([]),
     failovers: z
       .array(
         z.object({
@@ -90,6 +104,12 @@ export interface StatusReportsOptions {
   readonly clock: Clock;
   readonly drops: ReplicaDropCounter;
   readonly peers?: TopicPeers | undefined;
+  /** Receives each move in a report from any replica, with the service's move in the agent's previous report. */
+  readonly onBackupMove?: (
+    agentId: string,
+    move: BackupMoveReport,
+    former: BackupMoveReport | undefined,
+  ) => void;
   /** Whether all known replicas read status reports. */
   readonly isReadByAll: () => boolean;
 }
@@ -157,6 +177,12 @@ export class StatusReports {
       this.#options.drops.add("status_report", 1, cause, { agent: message.agentId });
       return;
     }
+    for (const move of message.report.backupMoves) {
+      const known = former?.message.report.backupMoves.find(
+        ({ service }) => service === move.service,
+      );
+      this.#options.onBackupMove?.(message.agentId, move, known);
+    }
     this.#size += size;
     this.#entries.set(key, {
       message,
@@ -197,10 +223,12 @@ function hasProblem({
   setupWarnings,
   dockerProblems,
   failovers,
+  backupMoves,
 }: LocalStatus): boolean {
   return (
     saveError !== "" ||
     failovers.length > 0 ||
+    backupMoves.some(({ isAtBackup }) => isAtBackup) ||
     dockerProblems.length > 0 ||
     setupWarnings.length > 0 ||
     closedPorts.length > 0 ||

@@ -44,6 +44,37 @@ export interface StatusReport {
   omittedCount: number;
   /** The failover targets that are in use, or that the agent cannot use. Other targets are not listed. */
   failovers: FailoverReport[];
+  /** The services whose requests go to a backup, or have returned from one within the last hour. The server keeps 50. */
+  backupMoves: BackupMoveReport[];
+}
+
+/**
+ * An agent's latest move to a backup of one service, and its latest return. A backup is an instance with a higher
+ * priority number, or a Route's fallback. Times are in milliseconds since 1970, on the agent's clock.
+ */
+export interface BackupMoveReport {
+  /** The called service, as `NAMESPACE/SERVICE`. */
+  service: string;
+  /** True while requests go to the backup. The return, if any, then ended an earlier move. */
+  isAtBackup: boolean;
+  /** The destination, such as `the backup standby-1`. */
+  to: string;
+  /** Why the requests moved to the backup. */
+  evidence: string;
+  /** When the requests moved to the backup. */
+  leftAtMs: number;
+  /** Why the requests returned. The field is empty before the first return. */
+  returnEvidence: string;
+  /** When the requests returned. The field is 0 before the first return. */
+  returnedAtMs: number;
+}
+
+/** A move to a backup, and the agent that reported it. */
+export interface AgentBackupMove {
+  /** The ID of the agent. */
+  agentId: string;
+  /** The agent's latest move and return. */
+  move: BackupMoveReport | undefined;
 }
 
 /** An agent's view of one failover target of a service. */
@@ -147,6 +178,8 @@ export interface GetReportedStatusResponse {
   dockerProblems: AgentDockerProblem[];
   /** The number of problems that did not fit into these lists, or into the report of any agent. */
   omittedCount: number;
+  /** The callers' moves to backups. Moves in effect come first. The list is empty in a response about all services. */
+  backupMoves: AgentBackupMove[];
 }
 
 /** A problem on a Docker host, and the agent that reported it. */
@@ -225,6 +258,7 @@ function createBaseStatusReport(): StatusReport {
     dockerProblems: [],
     omittedCount: 0,
     failovers: [],
+    backupMoves: [],
   };
 }
 
@@ -253,6 +287,9 @@ export const StatusReport: MessageFns<StatusReport> = {
     }
     for (const v of message.failovers) {
       FailoverReport.encode(v!, writer.uint32(90).fork()).join();
+    }
+    for (const v of message.backupMoves) {
+      BackupMoveReport.encode(v!, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -332,6 +369,183 @@ export const StatusReport: MessageFns<StatusReport> = {
             }
 
             message.failovers.push(FailoverReport.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.backupMoves.push(BackupMoveReport.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBackupMoveReport(): BackupMoveReport {
+  return { service: "", isAtBackup: false, to: "", evidence: "", leftAtMs: 0, returnEvidence: "", returnedAtMs: 0 };
+}
+
+export const BackupMoveReport: MessageFns<BackupMoveReport> = {
+  encode(message: BackupMoveReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.service !== "") {
+      writer.uint32(10).string(message.service);
+    }
+    if (message.isAtBackup !== false) {
+      writer.uint32(16).bool(message.isAtBackup);
+    }
+    if (message.to !== "") {
+      writer.uint32(26).string(message.to);
+    }
+    if (message.evidence !== "") {
+      writer.uint32(34).string(message.evidence);
+    }
+    if (message.leftAtMs !== 0) {
+      writer.uint32(41).double(message.leftAtMs);
+    }
+    if (message.returnEvidence !== "") {
+      writer.uint32(50).string(message.returnEvidence);
+    }
+    if (message.returnedAtMs !== 0) {
+      writer.uint32(57).double(message.returnedAtMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupMoveReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBackupMoveReport();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.service = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isAtBackup = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.to = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.evidence = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.leftAtMs = reader.double();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.returnEvidence = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 57) {
+              break;
+            }
+
+            message.returnedAtMs = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAgentBackupMove(): AgentBackupMove {
+  return { agentId: "", move: undefined };
+}
+
+export const AgentBackupMove: MessageFns<AgentBackupMove> = {
+  encode(message: AgentBackupMove, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.agentId !== "") {
+      writer.uint32(10).string(message.agentId);
+    }
+    if (message.move !== undefined) {
+      BackupMoveReport.encode(message.move, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AgentBackupMove {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAgentBackupMove();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.agentId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.move = BackupMoveReport.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -895,6 +1109,7 @@ function createBaseGetReportedStatusResponse(): GetReportedStatusResponse {
     setupWarnings: [],
     dockerProblems: [],
     omittedCount: 0,
+    backupMoves: [],
   };
 }
 
@@ -920,6 +1135,9 @@ export const GetReportedStatusResponse: MessageFns<GetReportedStatusResponse> = 
     }
     if (message.omittedCount !== 0) {
       writer.uint32(49).double(message.omittedCount);
+    }
+    for (const v of message.backupMoves) {
+      AgentBackupMove.encode(v!, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -991,6 +1209,14 @@ export const GetReportedStatusResponse: MessageFns<GetReportedStatusResponse> = 
             }
 
             message.omittedCount = reader.double();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.backupMoves.push(AgentBackupMove.decode(reader, reader.uint32()));
             continue;
           }
         }
