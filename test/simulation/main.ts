@@ -1,6 +1,8 @@
 import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
+import { PLANTED_CHOICE_FAULTS } from "./choice/planted.ts";
+import { explainChoice, simulateChoice } from "./choice/simulate.ts";
 import { ALL_FAULTS, ALL_PLANTED_FAULTS, planWithFeatures } from "./features/all.ts";
 import type { SimPlan } from "./plan.ts";
 import { PLANTED_REGION_FAULTS } from "./regions/planted.ts";
@@ -10,13 +12,15 @@ import { violationKindOf } from "./violation-kind.ts";
 import type { SeedOutcome, SimWorkerTask } from "./worker.ts";
 
 const USAGE = `usage: npm run simulate -- [--seeds N] [--first SEED] [--seed SEED] [--replicas N] [--break ${Object.keys(ALL_PLANTED_FAULTS).join("|")}] [--json]
-       npm run simulate -- --regions [--seeds N] [--first SEED] [--seed SEED] [--break ${Object.keys(PLANTED_REGION_FAULTS).join("|")}] [--json]`;
+       npm run simulate -- --regions [--seeds N] [--first SEED] [--seed SEED] [--break ${Object.keys(PLANTED_REGION_FAULTS).join("|")}] [--json]
+       npm run simulate -- choice [--seeds N] [--first SEED] [--seed SEED] [--break ${Object.keys(PLANTED_CHOICE_FAULTS).join("|")}] [--json]`;
 
 /** The maximum number of failing seeds printed for each kind of violation. */
 const MAX_NAMED = 20;
 
 async function main(): Promise<number> {
-  const { values } = parseArgs({
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
     options: {
       seeds: { type: "string", default: "1000" },
       first: { type: "string", default: "1" },
@@ -28,17 +32,26 @@ async function main(): Promise<number> {
     },
   });
   const numbers = [values.seeds, values.first, values.seed ?? "0", values.replicas].map(Number);
-  const faults = values.regions ? PLANTED_REGION_FAULTS : ALL_PLANTED_FAULTS;
+  const isChoice = positionals.join(" ") === "choice" && !values.regions;
+  const clusterFaults = values.regions ? PLANTED_REGION_FAULTS : ALL_PLANTED_FAULTS;
+  const faults = isChoice ? PLANTED_CHOICE_FAULTS : clusterFaults;
   const isKnown = values.break === "" || Object.hasOwn(faults, values.break);
   if (
     !isKnown ||
-    (values.regions && values.replicas !== "0") ||
+    (positionals.length > 0 && !isChoice) ||
+    ((values.regions || isChoice) && values.replicas !== "0") ||
     !numbers.every((number) => Number.isSafeInteger(number) && number >= 0)
   ) {
     process.stderr.write(`${USAGE}\n`);
     return 2;
   }
   const [seeds = 0, first = 0, seed = 0, replicas = 0] = numbers;
+  if (isChoice) {
+    const figures = await (values.seed === undefined
+      ? simulateChoice(first, seeds, values.break)
+      : explainChoice(seed, values.break));
+    return report(figures, values, PLANTED_CHOICE_FAULTS[values.break]?.violation);
+  }
   if (values.regions) {
     const [from, count] = values.seed === undefined ? [first, seeds] : [seed, 1];
     return report(await simulateRegions(from, count, values.break), values);
@@ -64,10 +77,15 @@ async function main(): Promise<number> {
   return report(figuresOf(outcomes, failed.length, seconds), values);
 }
 
-/** Prints the figures. @returns the exit code */
+/**
+ * Prints the figures.
+ * @param decisive the figure that determines the exit code
+ * @returns the exit code
+ */
 function report(
   figures: Record<string, number>,
   values: { readonly json: boolean; readonly break: string },
+  decisive = "violations",
 ): number {
   if (values.json) {
     const cores = availableParallelism();
@@ -77,7 +95,7 @@ function report(
       process.stdout.write(`${name.padEnd(30)} ${figure}\n`);
   }
   // With an injected bug, the run succeeds only if some seed detects the bug.
-  const isGood = (values.break === "") === (figures["violations"] === 0);
+  const isGood = (values.break === "") === (figures[decisive] === 0);
   return isGood ? 0 : 1;
 }
 

@@ -1,0 +1,100 @@
+import { mix32 } from "../../../src/shared/core/hash.ts";
+import type { Random } from "../../../src/shared/core/random.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { oneOf, type Scenario } from "./scenario.ts";
+
+/** One request of a caller. A scenario and its baseline get the same arrivals. */
+export interface Arrival {
+  readonly atMs: number;
+  readonly resource: string;
+  readonly id: number;
+  readonly isWrite: boolean;
+  readonly customer: number;
+  readonly patienceMs: number;
+  /** The time that a working instance needs. */
+  readonly takesMs: number;
+  /** Whether the scenario's harmless condition makes this particular request fail or wait. */
+  readonly isOdd: boolean;
+}
+
+const RESOURCES = ["orders", "carts", "users"];
+
+export function drawArrivals(scenario: Scenario): Arrival[] {
+  const random = seededRandom(mix32(scenario.seed) + 1);
+  const { condition, gapMs, isSteady, fromMs, untilMs, endMs } = scenario;
+  const errorShare = oneOf(random, [0.02, 0.1, 0.3]);
+  const readsNeedDependency = random() < 0.6;
+  const arrivals: Arrival[] = [];
+  for (let atMs = random() * gapMs; atMs < endMs; ) {
+    const usual = drawUsual(scenario, random, atMs);
+    const fails =
+      (condition === "background-errors" && random() < errorShare) ||
+      (condition === "dependency-down" && (usual.isWrite || readsNeedDependency));
+    arrivals.push(fails && atMs >= fromMs && atMs < untilMs ? { ...usual, isOdd: true } : usual);
+    atMs += isSteady ? gapMs : -Math.log(1 - random()) * gapMs;
+  }
+  return arrivals.concat(drawBursts(scenario, random)).sort((a, b) => a.atMs - b.atMs);
+}
+
+function drawUsual(scenario: Scenario, random: Random, atMs: number): Arrival {
+  return {
+    atMs,
+    resource: RESOURCES[Math.floor(random() * scenario.paths)] ?? "",
+    id: Math.floor(random() * 1_000),
+    isWrite: random() < scenario.writeShare,
+    customer: Math.floor(random() * scenario.customers),
+    patienceMs: scenario.patienceMs,
+    takesMs: 2 + random() * 10,
+    isOdd: false,
+  };
+}
+
+/** Draws the odd requests that arrive in addition to the usual ones. */
+function drawBursts(scenario: Scenario, random: Random): Arrival[] {
+  const oddity = drawOddity(scenario, random);
+  if (oddity === undefined) return [];
+  const [size, periodMs] = oneOf(random, [
+    [1, Math.min(1_000, 3 * scenario.gapMs)],
+    [6, 15_000],
+    [6, 15_000],
+    [30, 20_000],
+  ] as const);
+  const spacingMs = oneOf(random, [0, 20, 500]);
+  const arrivals: Arrival[] = [];
+  const stepMs = Math.max(periodMs, scenario.gapMs / 2);
+  for (let atMs = scenario.fromMs; atMs + size * spacingMs < scenario.untilMs; atMs += stepMs) {
+    for (let i = 0; i < size; i++)
+      arrivals.push({
+        ...drawUsual(scenario, random, atMs + i * spacingMs),
+        ...oddity,
+        isOdd: true,
+      });
+  }
+  return arrivals;
+}
+
+function drawOddity(scenario: Scenario, random: Random): Partial<Arrival> | undefined {
+  switch (scenario.condition) {
+    case "broken-path":
+      return { resource: "broken", isWrite: random() < 0.3 };
+    case "broken-customer":
+      return { customer: scenario.customers };
+    case "slow-reports":
+      return {
+        resource: "reports",
+        isWrite: false,
+        takesMs: oneOf(random, [4_000, 12_000, 20_000]),
+      };
+    case "long-polls": {
+      const patienceMs = oneOf(random, [1_500, 5_000, 10_000]);
+      return { resource: "events", isWrite: false, takesMs: 60_000, patienceMs };
+    }
+    case "wrong-protocol": {
+      // A server either drops such a client at once, or waits for the rest of a message.
+      const takesMs = oneOf(random, [1, 1, 60_000]);
+      return { resource: "other", isWrite: true, customer: scenario.customers, takesMs };
+    }
+    default:
+      return undefined;
+  }
+}

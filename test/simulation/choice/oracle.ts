@@ -1,0 +1,165 @@
+import { placesOf } from "./layout.ts";
+import { isAtBackup, type RequestRecord, type Trip } from "./request-record.ts";
+import { type ChoiceRun, HEALTH_CHECK } from "./run.ts";
+import { hasBackup, isFailure, type Scenario } from "./scenario.ts";
+
+export const VIOLATIONS = ["forbidden", "harmed", "stuck", "missed"] as const;
+
+export type Violation = (typeof VIOLATIONS)[number];
+
+/** Describes each violation that occurred. */
+export type Findings = Record<Violation, string | undefined>;
+
+type Records = readonly RequestRecord[];
+
+/** Harm must exceed both this number of requests and this share of all requests. */
+const HARM = { requests: 2, share: 0.01 };
+
+/** A failing instance may keep its traffic for this time, or until it has received this many exchanges. */
+const LEAVE = { withinMs: 10_000, exchanges: 8 };
+
+/** The share of the later requests that may still fail, apart from trials. */
+const MAX_MISSED_SHARE = 0.05;
+
+/** A way back needs trials, which fail while the failure lasts. Each failing instance may get this many. */
+const TRIALS = { first: 1, everyMs: 30_000, maxShare: 0.25 };
+
+/** Traffic must be back after this time, or after this many requests for each primary. */
+const RETURN = { withinMs: 45_000, requests: 10 };
+
+/** An instance without requests is not just unlucky if it gets this many in the baseline. */
+const MIN_EXPECTED_REQUESTS = 12;
+
+/** Judges only what callers and instances saw. */
+export function findViolations(scenario: Scenario, run: ChoiceRun, baseline: ChoiceRun): Findings {
+  return {
+    forbidden:
+      run.forbidden ??
+      (baseline.forbidden && `in the baseline, ${baseline.forbidden}`) ??
+      findUncontrolledMove(scenario, run, baseline),
+    harmed: findHarm(scenario, run.records, baseline.records),
+    stuck: findStuck(scenario, run, baseline.records),
+    missed: findMiss(scenario, run.records),
+  };
+}
+
+/** A move must appear in the log, and must not happen with ejection turned off. A single request's retry is no move. */
+function findUncontrolledMove(
+  { isNoticed }: Scenario,
+  { records, log }: ChoiceRun,
+  baseline: ChoiceRun,
+): string | undefined {
+  if (!isNoticed && baseline.records.some(isAtBackup))
+    return "a request went to the backup although ejection was off";
+  const hasMoved = records.some(({ trip }) => trip.places[0]?.role === "backup");
+  const isLogged = ["moved to a backup", "returned from a backup"].every((words) =>
+    log.some(({ text }) => text.includes(words)),
+  );
+  return hasMoved && !isLogged
+    ? "the log does not show the move to the backup and back"
+    : undefined;
+}
+
+function findHarm(scenario: Scenario, records: Records, baseline: Records): string | undefined {
+  const allowed = Math.max(HARM.requests, HARM.share * records.length);
+  const isHarmless = !isFailure(scenario.condition);
+  const isDisplaced = (record: RequestRecord): boolean =>
+    isHarmless && !record.arrival.isOdd && isAtBackup(record);
+  const failed = records.filter(({ result }) => result !== "ok").length;
+  // A wrong move in the baseline is no excuse for the same move.
+  const expected = baseline.filter((one) => one.result !== "ok" && !isDisplaced(one)).length;
+  if (failed - expected > allowed)
+    return `${failed} of ${records.length} requests failed, and ${expected} in the baseline`;
+  const displaced = records.filter(isDisplaced).length;
+  if (displaced > allowed)
+    return `${displaced} of ${records.length} requests left a working primary`;
+  return undefined;
+}
+
+function findStuck(
+  scenario: Scenario,
+  { records, ejected }: ChoiceRun,
+  baseline: Records,
+): string | undefined {
+  const { untilMs, primaries, traffic, balancing } = scenario;
+  const lateOf = (all: Records): Records =>
+    all
+      .filter(({ arrival }) => arrival.atMs >= untilMs)
+      .slice(RETURN.requests * primaries)
+      .filter(({ arrival }) => arrival.atMs >= untilMs + RETURN.withinMs);
+  const late = lateOf(records);
+  const away = late.filter((one) => isAtBackup(one) && !mayStay(scenario, one.trip)).length;
+  if (away > 0) return `${away} of the last ${late.length} requests still went to the backup`;
+  const unsent = late.filter(({ trip }) => trip.places.length === 0).length;
+  if (unsent > 0) return `${unsent} of the last ${late.length} requests went nowhere`;
+  // Connections and sessions have no reason to leave an equal instance.
+  if (traffic === "tcp-pool" || balancing.includes("session")) return undefined;
+  // These policies avoid an instance that was slow for more requests than a run has left, with or without ejection.
+  const remembersLatency =
+    /^(adaptive|peak_ewma)/.test(balancing) &&
+    (scenario.condition === "long-polls" || scenario.condition === "slow-reports");
+  const expected = lateOf(baseline);
+  const countAt = (all: Records, id: string): number =>
+    all.filter(({ trip }) => trip.places.at(-1)?.id === id).length;
+  const unused = placesOf(scenario).find(
+    ({ id, role, isAffected }) =>
+      role === "primary" &&
+      isAffected &&
+      (!remembersLatency || ejected.includes(id)) &&
+      countAt(late, id) === 0 &&
+      countAt(expected, id) >= MIN_EXPECTED_REQUESTS,
+  );
+  return unused && `${unused.id} got none of the last ${late.length} requests`;
+}
+
+/** Connections that moved because of refusals or health checks return only with `closeConnectionsOn: failback`. */
+function mayStay(scenario: Scenario, { beganAtMs }: Trip): boolean {
+  const { traffic, closesOnFailback, condition, isNoticed, untilMs } = scenario;
+  if (traffic !== "tcp-pool" || closesOnFailback) return false;
+  if (condition === "refuses") return beganAtMs < untilMs + RETURN.withinMs;
+  return isNoticed && beganAtMs < untilMs + HEALTH_CHECK.riseMs;
+}
+
+function findMiss(scenario: Scenario, records: Records): string | undefined {
+  const { condition, affected, primaries, readOnlyStatus, fromMs, untilMs } = scenario;
+  const hasEqual = affected < primaries;
+  if (!isFailure(condition) || !(hasEqual || hasBackup(scenario))) return undefined;
+  const during = records.filter(({ arrival }) => arrival.atMs >= fromMs && arrival.atMs < untilMs);
+  const deadlines = leaveDeadlines(scenario, during);
+  const dueAtMs = fromMs + LEAVE.withinMs;
+  const servable = during.filter(
+    ({ arrival }) =>
+      arrival.atMs >= dueAtMs && (hasEqual || readOnlyStatus === 0 || !arrival.isWrite),
+  );
+  const failures = new Map<Trip, number>();
+  for (const { trip, result } of servable) {
+    const isOverdue = trip.places.every(
+      ({ id }) => trip.beganAtMs > (deadlines.get(id) ?? dueAtMs),
+    );
+    if (isOverdue && result !== "ok" && result !== "read-only")
+      failures.set(trip, (failures.get(trip) ?? 0) + 1);
+  }
+  const periodic = Math.min(
+    (affected * (untilMs - dueAtMs)) / TRIALS.everyMs,
+    TRIALS.maxShare * servable.length,
+  );
+  const trials = affected * TRIALS.first + Math.ceil(periodic);
+  // One trial fails all requests on its pooled connection.
+  const failed = [...failures.values()].slice(trials).reduce((sum, count) => sum + count, 0);
+  if (failed <= Math.max(HARM.requests, MAX_MISSED_SHARE * servable.length)) return undefined;
+  return `${failed} of ${servable.length} requests failed after the deadline, besides ${trials} trials`;
+}
+
+/** The time runs from the first exchange that meets the failure, because an agent cannot know of it earlier. */
+function leaveDeadlines(scenario: Scenario, during: Records): Map<string, number> {
+  const trips = [...new Set(during.map(({ trip }) => trip))].filter(
+    ({ beganAtMs }) => beganAtMs >= scenario.fromMs,
+  );
+  const deadlines = new Map<string, number>();
+  for (const { id } of placesOf(scenario).filter(({ isAffected }) => isAffected)) {
+    const met = trips.filter(({ places }) => places.some((place) => place.id === id));
+    const timeOf = (i: number): number => met[i]?.beganAtMs ?? Number.POSITIVE_INFINITY;
+    deadlines.set(id, Math.max(timeOf(0) + LEAVE.withinMs, timeOf(LEAVE.exchanges - 1)));
+  }
+  return deadlines;
+}
