@@ -1,10 +1,9 @@
 /** Request bursts that a proxy with default settings must serve without failures. */
 import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
-import type { Stage } from "../harness/stage.ts";
+import { FaultableInstance } from "../../support/proxy/faultable-instance.ts";
+import { createTcpSender, type SendRequest } from "../../support/proxy/request-senders.ts";
 import type { ServiceClient, ServiceUnderTest } from "./callers.ts";
-import { createTcpSender, type SendRequest } from "./clients.ts";
-import { FaultableInstance } from "./instance.ts";
 import type { CallerKind, CallerProtocol } from "./scenarios.ts";
 
 /** The client timeout. Longer than Weir's request timeout, so that the proxy times out first. */
@@ -21,7 +20,7 @@ export interface RequestBurst extends ServiceUnderTest {
 type Kind = (way: ServiceClient, count: number) => Promise<number>;
 
 /** Starts an instance for each burst, and returns the bursts ready to run. */
-export function prepareBursts(stage: Stage, isSmall: boolean): Promise<RequestBurst[]> {
+export function prepareBursts(isSmall: boolean): Promise<RequestBurst[]> {
   const burst = async (
     name: string,
     [caller, protocol]: readonly [CallerKind, CallerProtocol],
@@ -30,9 +29,7 @@ export function prepareBursts(stage: Stage, isSmall: boolean): Promise<RequestBu
     delayMs = 0,
   ): Promise<RequestBurst> => {
     const service = `${name}-${caller}`;
-    const instances = [
-      await FaultableInstance.start(stage, { service, name: "a", protocol, delayMs }),
-    ];
+    const instances = [await FaultableInstance.start({ service, name: "a", protocol, delayMs })];
     return { service, caller, protocol, instances, count, run: (way) => kind(way, count) };
   };
   const slow = (way: readonly [CallerKind, CallerProtocol]) =>

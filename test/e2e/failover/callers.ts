@@ -7,16 +7,16 @@ import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { anInstance } from "../../support/registry/builders.ts";
-import { startControlPlane } from "../harness/control-plane.ts";
-import type { Program, Stage } from "../harness/stage.ts";
+import type { FaultableInstance } from "../../support/proxy/faultable-instance.ts";
 import {
   createGrpcSender,
   createHttpSender,
   createProxySender,
   type SendRequest,
-} from "./clients.ts";
-import type { FaultableInstance } from "./instance.ts";
+} from "../../support/proxy/request-senders.ts";
+import { anInstance } from "../../support/registry/builders.ts";
+import { startControlPlane } from "../harness/control-plane.ts";
+import type { Program, Stage } from "../harness/stage.ts";
 import type { CallerKind, CallerProtocol } from "./scenarios.ts";
 
 /** A service, and the caller through which its requests go. */
@@ -158,7 +158,7 @@ async function agentWays(
   const listen = `127.0.0.1:${requestPort}`;
   const program = await startProxy(stage, "agent", name, { ...settings, listen, tcp });
   return placed.map(({ service, protocol, port, caller }) => {
-    const send = createProxySender(stage, protocol, port, `${service}.weir`, caller === "workers");
+    const send = createProxySender(protocol, port, `${service}.weir`, caller === "workers");
     return [service, { send, proxy: { port, program } }];
   });
 }
@@ -174,7 +174,7 @@ async function gatewayWays(
   return all.map(({ service, protocol }) => [
     service,
     {
-      send: createProxySender(stage, protocol, port, `${service}.example`),
+      send: createProxySender(protocol, port, `${service}.example`),
       proxy: { port, program },
     },
   ]);
@@ -191,7 +191,7 @@ async function libraryWays(
     const host = `${service}.weir`;
     const send =
       protocol === "grpc"
-        ? createGrpcSender(stage, service)
+        ? createGrpcSender(`weir:${service}`)
         : createHttpSender(mesh.dispatcher, `http://${host}`, host);
     return [service, { send }];
   });

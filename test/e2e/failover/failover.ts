@@ -1,10 +1,10 @@
 /** Compares Weir's request success rate with Envoy's and HAProxy's under instance failures and request bursts. */
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { FaultableInstance } from "../../support/proxy/faultable-instance.ts";
 import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { prepareBursts, type RequestBurst } from "./bursts.ts";
 import { type ServiceClient, type ServiceUnderTest, startCallers } from "./callers.ts";
-import { FaultableInstance } from "./instance.ts";
 import { COMPARED_PROXIES, type ComparedProxy, startComparedProxy } from "./peers.ts";
 import {
   describeScenario,
@@ -42,8 +42,8 @@ export function runFailoverTest(
   return Stage.run(say, async (stage) => {
     const drawn = generateScenarios(nemesis.seed);
     const chosen = isSmall ? drawn.slice(0, Object.keys(PROTOCOLS_BY_CALLER).length) : drawn;
-    const scenarios = await Promise.all(chosen.map((one) => withInstances(stage, one)));
-    const bursts = await prepareBursts(stage, isSmall);
+    const scenarios = await Promise.all(chosen.map((one) => withInstances(one)));
+    const bursts = await prepareBursts(isSmall);
     const ways = await startWays(stage, scenarios, bursts, isSmall ? [] : COMPARED_PROXIES);
     const isWanted = (text: string): boolean => text.includes(only ?? "");
     const waiting = scenarios.filter((one) => isWanted(describeScenario(one)));
@@ -64,14 +64,13 @@ export function runFailoverTest(
 }
 
 async function withInstances(
-  stage: Stage,
   scenario: FailoverScenario,
 ): Promise<FailoverScenario & ServiceUnderTest> {
   const { service, protocol } = scenario;
   const { primaries, backups, fallbacks } = INSTANCE_LAYOUTS[scenario.layout];
   const group = (count: number, role: "primary" | "backup" | "fallback", of = service) =>
     Array.from({ length: count }, (_, i) =>
-      FaultableInstance.start(stage, { service: of, protocol, name: `${role}-${i}`, role }),
+      FaultableInstance.start({ service: of, protocol, name: `${role}-${i}`, role }),
     );
   const instances = await Promise.all([
     ...group(primaries, "primary"),

@@ -2,11 +2,11 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
+import { createProxySender } from "../../support/proxy/request-senders.ts";
 import { findHaproxy } from "../../support/third-party/haproxy.ts";
 import { installEnvoy } from "../harness/envoy-binary.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { ServiceClient, ServiceUnderTest } from "./callers.ts";
-import { createProxySender } from "./clients.ts";
 
 export const COMPARED_PROXIES = ["envoy", "haproxy"] as const;
 export type ComparedProxy = (typeof COMPARED_PROXIES)[number];
@@ -37,7 +37,7 @@ export async function startComparedProxy(
   return new Map(
     placed.map(({ service, protocol, port }) => [
       service,
-      { send: createProxySender(stage, protocol, port, service), proxy: { port, program } },
+      { send: createProxySender(protocol, port, service), proxy: { port, program } },
     ]),
   );
 }

@@ -1,6 +1,7 @@
 /** Generates the failover scenarios, with pairwise coverage of the factors. */
 import { POLICY_NAMES, type PolicyName } from "../../../src/balancing/core/policy.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { INSTANCE_FAULTS, type InstanceFault } from "../../support/proxy/faultable-instance.ts";
 
 /** Instance counts per layout. `failing` counts primaries; backups have priority 1; fallbacks are another service. */
 export const INSTANCE_LAYOUTS = {
@@ -10,9 +11,6 @@ export const INSTANCE_LAYOUTS = {
   "three-primaries": { primaries: 3, failing: 3, backups: 1, fallbacks: 0 },
   fallback: { primaries: 5, failing: 5, backups: 0, fallbacks: 1 },
 } as const;
-
-/** Injectable faults. TCP has no status codes, so for `500` a TCP instance closes the connection without a reply. */
-export const INSTANCE_FAULTS = ["refuses", "resets", "hangs", "500"] as const;
 
 /** `recovers` injects a random fault and clears it early. */
 const FAILURES = [...INSTANCE_FAULTS, "recovers"] as const;
@@ -33,7 +31,6 @@ const MIN_SCENARIOS = 60;
 /** The number of random candidates per scenario. With more, fewer scenarios cover all factor pairs. */
 const DRAWS = 200;
 
-export type InstanceFault = (typeof INSTANCE_FAULTS)[number];
 export type CallerKind = keyof typeof PROTOCOLS_BY_CALLER;
 export type CallerProtocol = (typeof PROTOCOLS_BY_CALLER)[CallerKind][number];
 

@@ -1,8 +1,8 @@
 /** Runs one failover scenario: warm-up, fault, measurement and recovery. */
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { SendRequest } from "./clients.ts";
-import type { FaultableInstance } from "./instance.ts";
+import type { FaultableInstance } from "../../support/proxy/faultable-instance.ts";
+import type { SendRequest } from "../../support/proxy/request-senders.ts";
 import { type FailoverScenario, INSTANCE_LAYOUTS } from "./scenarios.ts";
 
 /**

@@ -2,18 +2,35 @@ import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { createServer, type Server, type Socket } from "node:net";
-import { freePort } from "../../support/harness/free-port.ts";
-import type { Stage } from "../harness/stage.ts";
-import type { CallerProtocol, InstanceFault } from "./scenarios.ts";
+import { Fixture } from "../harness/fixture.ts";
+import { freePort } from "../harness/free-port.ts";
+
+/** Injectable faults. TCP has no status codes, so for `500` a TCP instance closes the connection without a reply. */
+export const INSTANCE_FAULTS = ["refuses", "resets", "hangs", "500"] as const;
+
+export type InstanceFault = (typeof INSTANCE_FAULTS)[number];
+
+/** The gRPC equivalents of the HTTP error statuses: PERMISSION_DENIED and INTERNAL. */
+const GRPC_STATUSES = { 403: "7", 500: "13" } as const;
+
+export type InstanceStatus = 200 | keyof typeof GRPC_STATUSES;
+
+/** Both fields are absent for TCP. */
+export interface InstanceRequest {
+  readonly path?: string | undefined;
+  readonly authorization?: string | undefined;
+}
 
 export interface InstanceSpec {
   readonly service: string;
   readonly name: string;
-  readonly protocol: CallerProtocol;
+  readonly protocol: "http1" | "grpc" | "tcp";
   /** The instance's role. Default: `primary`. */
   readonly role?: "primary" | "backup" | "fallback";
   /** The delay before each response. Default: 0. */
   readonly delayMs?: number;
+  /** Decides the status of each response while no fault is injected. Default: 200. */
+  readonly statusFor?: (request: InstanceRequest) => Promise<InstanceStatus>;
 }
 
 /** An in-process server that responds with its name, and supports fault injection. */
@@ -40,10 +57,10 @@ export class FaultableInstance {
     });
   }
 
-  static async start(stage: Stage, spec: InstanceSpec): Promise<FaultableInstance> {
+  static async start(spec: InstanceSpec): Promise<FaultableInstance> {
     const instance = new FaultableInstance(spec, await freePort());
     await instance.recover();
-    stage.onClose(() => void instance.fail("refuses"));
+    Fixture.current.defer(() => void instance.fail("refuses"));
     return instance;
   }
 
@@ -61,14 +78,20 @@ export class FaultableInstance {
       await once(this.#server.listen(this.port, "127.0.0.1"), "listening");
   }
 
-  #handle(peerPort: number | undefined, respond: (isError: boolean) => void): void {
-    const { delayMs = 0 } = this.spec;
+  #handle(
+    peerPort: number | undefined,
+    request: InstanceRequest,
+    respond: (status: InstanceStatus) => void,
+  ): void {
+    const { delayMs = 0, statusFor } = this.spec;
     const socket =
       this.#fault && [...this.#sockets].find(({ remotePort }) => remotePort === peerPort);
     if (this.#fault === "hangs") this.#freeze(socket);
     else if (this.#fault === "resets") socket?.resetAndDestroy();
-    else if (delayMs === 0) respond(this.#fault === "500");
-    else setTimeout(respond, delayMs, false);
+    else if (this.#fault === "500") respond(500);
+    else if (statusFor !== undefined) void statusFor(request).then(respond);
+    else if (delayMs === 0) respond(200);
+    else setTimeout(respond, delayMs, 200);
   }
 
   /**
@@ -83,8 +106,10 @@ export class FaultableInstance {
 
   #http(): Server {
     return createHttpServer((request, response) =>
-      this.#handle(request.resume().socket.remotePort, (isError) =>
-        response.writeHead(isError ? 500 : 200).end(this.spec.name),
+      this.#handle(
+        request.resume().socket.remotePort,
+        { path: request.url, authorization: request.headers.authorization },
+        (status) => response.writeHead(status).end(this.spec.name),
       ),
     );
   }
@@ -93,11 +118,16 @@ export class FaultableInstance {
     const text = Buffer.from(this.spec.name);
     const message = Buffer.concat([Buffer.of(0, 0, 0, 0, text.length), text]);
     const head = { "content-type": "application/grpc" };
-    return createHttp2Server().on("stream", (stream: ServerHttp2Stream) => {
+    return createHttp2Server().on("stream", (stream: ServerHttp2Stream, headers) => {
       stream.on("error", () => undefined).resume();
-      this.#handle(stream.session?.socket.remotePort, (isError) => {
+      const request = { path: headers[":path"], authorization: headers.authorization };
+      this.#handle(stream.session?.socket.remotePort, request, (status) => {
         if (stream.destroyed) return;
-        if (isError) return stream.respond({ ...head, "grpc-status": "13" }, { endStream: true });
+        if (status !== 200)
+          return stream.respond(
+            { ...head, "grpc-status": GRPC_STATUSES[status] },
+            { endStream: true },
+          );
         stream.respond(head, { waitForTrailers: true });
         stream.once("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
         stream.end(message);
@@ -108,8 +138,8 @@ export class FaultableInstance {
   #tcp(): Server {
     return createServer((socket) =>
       socket.on("data", () =>
-        this.#handle(socket.remotePort, (isError) =>
-          isError ? socket.end() : socket.write(this.spec.name),
+        this.#handle(socket.remotePort, {}, (status) =>
+          status === 200 ? socket.write(this.spec.name) : socket.end(),
         ),
       ),
     );

@@ -1,43 +1,58 @@
 /** Clients that send one request per call and never retry. */
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
-import { Client, credentials } from "@grpc/grpc-js";
+import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import { Agent, type Dispatcher, request } from "undici";
-import type { Stage } from "../harness/stage.ts";
-import type { CallerProtocol } from "./scenarios.ts";
+import { Fixture } from "../harness/fixture.ts";
+import type { InstanceSpec } from "./faultable-instance.ts";
+
+/** A particular request. gRPC clients ignore the method, and TCP clients ignore all fields. */
+export interface SentRequest {
+  readonly method: "GET" | "POST";
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
+}
 
 /** Resolves with the name of the instance that served the request, or with `undefined` for a failure. */
-export type SendRequest = (patienceMs: number) => Promise<string | undefined>;
+export type SendRequest = (patienceMs: number, sent?: SentRequest) => Promise<string | undefined>;
 
 const METHOD = "/failover.Service/Call";
 
 /** Creates a client for a proxy's port. @param closesConnections spreads the requests over an agent's workers */
 export function createProxySender(
-  stage: Stage,
-  protocol: CallerProtocol,
+  protocol: InstanceSpec["protocol"],
   port: number,
   host: string,
   closesConnections = false,
 ): SendRequest {
   if (protocol === "tcp") return createTcpSender(port, (socket) => socket.end());
-  if (protocol === "grpc") return grpcClient(stage, port, host);
+  if (protocol === "grpc") return grpcClient(port, host);
   const dispatcher = new Agent({ pipelining: closesConnections ? 0 : 1 });
-  stage.onClose(() => dispatcher.destroy());
+  Fixture.current.defer(() => dispatcher.destroy());
   return createHttpSender(dispatcher, `http://127.0.0.1:${port}`, host);
 }
 
-/** Creates an HTTP client. Every fifth request is a POST, which a proxy must not retry. */
+/** Creates an HTTP client. By default, every fifth request is a POST, which a proxy must not retry. */
 export function createHttpSender(
   dispatcher: Dispatcher,
   origin: string,
   host: string,
 ): SendRequest {
   let count = 0;
-  return async (patienceMs) => {
-    const kind = count++ % 5 === 0 ? ({ method: "POST", body: "order" } as const) : {};
+  return async (patienceMs, sent) => {
+    const method = sent?.method ?? (count++ % 5 === 0 ? "POST" : "GET");
+    const message = {
+      method,
+      headers: { host, ...sent?.headers },
+      body: method === "POST" ? "order" : null,
+    };
     const signal = AbortSignal.timeout(patienceMs);
     try {
-      const response = await request(origin, { dispatcher, headers: { host }, signal, ...kind });
+      const response = await request(origin + (sent?.path ?? ""), {
+        dispatcher,
+        signal,
+        ...message,
+      });
       const name = await response.body.text();
       return response.statusCode === 200 ? name : undefined;
     } catch {
@@ -61,18 +76,28 @@ export function createTcpSender(port: number, served: (socket: Socket) => void):
     });
 }
 
-function grpcClient(stage: Stage, port: number, host: string): SendRequest {
+function grpcClient(port: number, host: string): SendRequest {
   let session: ClientHttp2Session | undefined;
-  stage.onClose(() => void session?.destroy());
-  return (patienceMs) =>
+  Fixture.current.defer(() => void session?.destroy());
+  return (patienceMs, sent) =>
     new Promise((resolve) => {
       if (session === undefined || session.closed || session.destroyed) {
         session = connectHttp2(`http://127.0.0.1:${port}`, { maxSessionMemory: 1_000 });
         session.on("error", () => undefined);
       }
-      const head = { ":method": "POST", ":path": METHOD, ":authority": host, te: "trailers" };
+      const head = {
+        ":method": "POST",
+        ":path": sent?.path ?? METHOD,
+        ":authority": host,
+        te: "trailers",
+      };
       const stream = session.request(
-        { ...head, "content-type": "application/grpc", "grpc-timeout": `${patienceMs}m` },
+        {
+          ...head,
+          ...sent?.headers,
+          "content-type": "application/grpc",
+          "grpc-timeout": `${patienceMs}m`,
+        },
         { signal: AbortSignal.timeout(patienceMs) },
       );
       let [name, isOk] = ["", false];
@@ -88,15 +113,22 @@ function grpcClient(stage: Stage, port: number, host: string): SendRequest {
 }
 
 /** Creates a grpc-js client that is load-balanced by the Weir library in this process. */
-export function createGrpcSender(stage: Stage, service: string): SendRequest {
+export function createGrpcSender(target: string): SendRequest {
   const options = { "grpc.enable_http_proxy": 0 };
-  const client = new Client(`weir:${service}`, credentials.createInsecure(), options);
-  stage.onClose(() => void client.close());
-  return (patienceMs) =>
+  const client = new Client(target, credentials.createInsecure(), options);
+  Fixture.current.defer(() => void client.close());
+  return (patienceMs, sent) =>
     new Promise((resolve) => {
       const deadline = Date.now() + patienceMs;
-      client.makeUnaryRequest(METHOD, Buffer.from, String, "", { deadline }, (error, name) =>
-        resolve(error === null ? name : undefined),
+      const metadata = Metadata.fromHttp2Headers({ ...sent?.headers });
+      client.makeUnaryRequest(
+        sent?.path ?? METHOD,
+        Buffer.from,
+        String,
+        "",
+        metadata,
+        { deadline },
+        (error, name) => resolve(error === null ? name : undefined),
       );
     });
 }
