@@ -16,6 +16,7 @@ import {
 } from "../../support/proxy/request-senders.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { startControlPlane } from "../harness/control-plane.ts";
+import { startPeriodicTask } from "../harness/periodic-task.ts";
 import type { Program, Stage } from "../harness/stage.ts";
 import type { CallerKind, CallerProtocol } from "./scenarios.ts";
 
@@ -25,7 +26,7 @@ export interface ServiceUnderTest {
   readonly caller: CallerKind;
   readonly protocol: CallerProtocol;
   readonly policy?: PolicyName;
-  readonly instances: readonly FaultableInstance[];
+  readonly instances: readonly Pick<FaultableInstance, "spec" | "port">[];
 }
 
 export interface ServiceClient {
@@ -33,6 +34,9 @@ export interface ServiceClient {
   /** The proxy's port and process, or `undefined` if the library sends the requests. */
   readonly proxy?: { readonly port: number; readonly program: Program };
 }
+
+/** The longest lease. A full run outlasts it, so the instances renew it by registering again. */
+const LEASE_MS = 300_000;
 
 /** The most services that one join token can name. */
 const SERVICES_PER_AGENT = 16;
@@ -58,22 +62,30 @@ async function plainWays(
   const { address } = await startControlPlane(stage, { settleAfter: "0s" });
   const api = connectApi(address);
   stage.onClose(() => void api.close());
-  const registrations = all
-    .flatMap(({ instances }) => instances)
-    .map(async ({ spec, port }) => {
-      const { service, name: id, protocol, role = "primary" } = spec;
-      const instance = anInstance({
-        id,
-        service,
-        priority: Number(role === "backup"),
-        leaseMs: 300_000,
-        metadata: new Map([["role", role]]),
-        ports: [{ name: "main", port, protocol }],
-        registrationId: `${service}-${id}` as RegistrationId,
+  const registerAll = () =>
+    all
+      .flatMap(({ instances }) => instances)
+      .map(async ({ spec, port }) => {
+        const { service, name: id, protocol, role = "primary" } = spec;
+        const instance = anInstance({
+          id,
+          service,
+          priority: Number(role === "backup"),
+          leaseMs: LEASE_MS,
+          metadata: new Map([["role", role]]),
+          ports: [{ name: "main", port, protocol }],
+          registrationId: `${service}-${id}` as RegistrationId,
+        });
+        await api.registry.register({
+          instance,
+          defaults: undefined,
+          leaseToken: new Uint8Array(),
+        });
       });
-      await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
-    });
-  await Promise.all(registrations);
+  await Promise.all(registerAll());
+  stage.onClose(
+    startPeriodicTask(LEASE_MS / 3, async () => void (await Promise.all(registerAll()))),
+  );
   const by = (prefix: string): ServiceUnderTest[] =>
     all.filter(({ caller }) => caller.startsWith(prefix));
   const rules = by("gateway").map(({ service }) => ({

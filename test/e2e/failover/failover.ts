@@ -1,10 +1,19 @@
-/** Compares Weir's request success rate with Envoy's and HAProxy's under instance failures and request bursts. */
+/**
+ * Compares Weir's request success rate with Envoy's and HAProxy's under instance failures and request bursts, and with that
+ * of direct requests under harmless conditions.
+ */
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { FaultableInstance } from "../../support/proxy/faultable-instance.ts";
 import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { prepareBursts, type RequestBurst } from "./bursts.ts";
 import { type ServiceClient, type ServiceUnderTest, startCallers } from "./callers.ts";
+import { describeHarmlessScenario, generateHarmlessScenarios } from "./harmless/scenarios.ts";
+import {
+  runHarmlessScenario,
+  type StartedHarmlessScenario,
+  startHarmlessScenario,
+} from "./harmless/timeline.ts";
 import { COMPARED_PROXIES, type ComparedProxy, startComparedProxy } from "./peers.ts";
 import {
   describeScenario,
@@ -28,7 +37,11 @@ const FULL: FailoverTiming = { settleMs: 10_000, measureMs: 10_000 };
 /** The small run ends before an ejected instance is retried a second time, so that its traffic returns quickly. */
 const SMALL: FailoverTiming = { settleMs: 6_000, measureMs: 4_000 };
 
+const HARMLESS_ROUNDS = { small: 1, full: 3 };
+
 type Ways = ReadonlyMap<"weir" | ComparedProxy, ReadonlyMap<string, ServiceClient>>;
+
+type StartedScenario = FailoverScenario & { readonly instances: readonly FaultableInstance[] };
 
 interface Verdict {
   readonly wrong: readonly string[];
@@ -44,28 +57,42 @@ export function runFailoverTest(
     const chosen = isSmall ? drawn.slice(0, Object.keys(PROTOCOLS_BY_CALLER).length) : drawn;
     const scenarios = await Promise.all(chosen.map((one) => withInstances(one)));
     const bursts = await prepareBursts(isSmall);
-    const ways = await startWays(stage, scenarios, bursts, isSmall ? [] : COMPARED_PROXIES);
     const isWanted = (text: string): boolean => text.includes(only ?? "");
     const waiting = scenarios.filter((one) => isWanted(describeScenario(one)));
-    const figures = { scenarios: waiting.length, bursts: 0 };
+    const wantedBursts = bursts.filter(({ service }) => isWanted(`burst ${service}`));
+    const harmless = await Promise.all(
+      generateHarmlessScenarios(nemesis.seed, isSmall)
+        .filter((one) => isWanted(describeHarmlessScenario(one)))
+        .map((one) => startHarmlessScenario(stage, one)),
+    );
+    const peers = isSmall || waiting.length + wantedBursts.length === 0 ? [] : COMPARED_PROXIES;
+    const ways = await startWays(stage, scenarios, bursts, harmless, peers);
+    const figures = {
+      scenarios: waiting.length,
+      bursts: wantedBursts.length,
+      harmless: harmless.length,
+    };
+    const judgingHarm = judgeHarm(
+      stage,
+      harmless,
+      ways,
+      HARMLESS_ROUNDS[isSmall ? "small" : "full"],
+    );
+    // At full scale, both parts together would overload two cores.
+    if (!isSmall) await judgingHarm;
     const percents: Record<string, number[]> = {};
     const verdicts: Verdict[] = [];
     const playing = Array.from({ length: MAX_AT_ONCE }, async () => {
       for (let one = waiting.shift(); one !== undefined; one = waiting.shift())
         verdicts.push(await judge(stage, one, ways, isSmall ? SMALL : FULL, percents));
     });
-    await Promise.all(playing);
-    for (const burst of bursts.filter(({ service }) => isWanted(`burst ${service}`))) {
-      verdicts.push(await judgeBurst(stage, burst, ways));
-      figures.bursts += 1;
-    }
-    return resultOf(figures, verdicts, percents);
+    const [harmed] = await Promise.all([judgingHarm, ...playing]);
+    for (const burst of wantedBursts) verdicts.push(await judgeBurst(stage, burst, ways));
+    return resultOf(figures, verdicts, harmed, percents);
   });
 }
 
-async function withInstances(
-  scenario: FailoverScenario,
-): Promise<FailoverScenario & ServiceUnderTest> {
+async function withInstances(scenario: FailoverScenario): Promise<StartedScenario> {
   const { service, protocol } = scenario;
   const { primaries, backups, fallbacks } = INSTANCE_LAYOUTS[scenario.layout];
   const group = (count: number, role: "primary" | "backup" | "fallback", of = service) =>
@@ -85,15 +112,16 @@ async function startWays(
   stage: Stage,
   scenarios: readonly ServiceUnderTest[],
   bursts: readonly RequestBurst[],
+  harmless: readonly ServiceUnderTest[],
   peers: readonly ComparedProxy[],
 ): Promise<Ways> {
   const all = [...scenarios, ...bursts];
   const ways = new Map<"weir" | ComparedProxy, ReadonlyMap<string, ServiceClient>>();
-  ways.set("weir", await startCallers(stage, all));
+  ways.set("weir", await startCallers(stage, [...all, ...harmless]));
   for (const peer of peers)
     ways.set(peer, await startComparedProxy(stage, peer, peer === "haproxy" ? all : scenarios));
-  const checks = [...ways].flatMap(([name, byService]) =>
-    Array.from(byService, ([service, { send }]) =>
+  const checks = all.flatMap(({ service }) =>
+    waysTo(service, ways).map(({ name, way: { send } }) =>
       waitUntil(`${name} reaches ${service}`, () => send(10_000), { intervalMs: 200 }),
     ),
   );
@@ -111,7 +139,7 @@ function waysTo(service: string, ways: Ways) {
 
 async function judge(
   stage: Stage,
-  scenario: FailoverScenario & ServiceUnderTest,
+  scenario: StartedScenario,
   ways: Ways,
   timing: FailoverTiming,
   all: Record<string, number[]>,
@@ -154,9 +182,22 @@ async function judgeBurst(stage: Stage, burst: RequestBurst, ways: Ways): Promis
   };
 }
 
+async function judgeHarm(
+  stage: Stage,
+  scenarios: readonly StartedHarmlessScenario[],
+  ways: Ways,
+  rounds: number,
+): Promise<string[]> {
+  const runs = scenarios.flatMap((one) =>
+    waysTo(one.service, ways).map(({ way }) => runHarmlessScenario(stage, one, way, rounds)),
+  );
+  return (await Promise.all(runs)).flat();
+}
+
 function resultOf(
   counts: Record<string, number>,
   verdicts: readonly Verdict[],
+  harmed: readonly string[],
   { weir = [], ...peers }: Record<string, number[]>,
 ): RunOutcome {
   const wrong = verdicts.flatMap((verdict) => verdict.wrong);
@@ -165,10 +206,11 @@ function resultOf(
     ...counts,
     wrong: wrong.length,
     worse_than_peers: worse.length,
+    harmed: harmed.length,
     lowest_success_percent: Math.round(10 * Math.min(100, ...weir)) / 10,
   };
   const { result, shortfalls } = buildRunOutcome("failover", figures, [
-    ...new Set([...wrong, ...worse]),
+    ...new Set([...wrong, ...worse, ...harmed]),
   ]);
   const below = Object.entries(peers).map(([name, percents]) => [
     `${name}_below_95_percent`,
