@@ -29,6 +29,8 @@ export interface InstanceSpec {
   readonly role?: "primary" | "backup" | "fallback";
   /** The delay before each response. Default: 0. */
   readonly delayMs?: number;
+  /** The delay before a gRPC instance begins the HTTP/2 handshake. Default: none. */
+  readonly handshakeDelayMs?: number;
   /** Decides the status of each response while no fault is injected. Default: 200. */
   readonly statusFor?: (request: InstanceRequest) => Promise<InstanceStatus>;
 }
@@ -118,7 +120,7 @@ export class FaultableInstance {
     const text = Buffer.from(this.spec.name);
     const message = Buffer.concat([Buffer.of(0, 0, 0, 0, text.length), text]);
     const head = { "content-type": "application/grpc" };
-    return createHttp2Server().on("stream", (stream: ServerHttp2Stream, headers) => {
+    const server = createHttp2Server().on("stream", (stream: ServerHttp2Stream, headers) => {
       stream.on("error", () => undefined).resume();
       const request = { path: headers[":path"], authorization: headers.authorization };
       this.#handle(stream.session?.socket.remotePort, request, (status) => {
@@ -133,6 +135,11 @@ export class FaultableInstance {
         stream.end(message);
       });
     });
+    const { handshakeDelayMs } = this.spec;
+    if (handshakeDelayMs === undefined) return server;
+    return createServer((socket) =>
+      setTimeout(() => socket.destroyed || server.emit("connection", socket), handshakeDelayMs),
+    );
   }
 
   #tcp(): Server {
