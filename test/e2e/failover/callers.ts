@@ -140,11 +140,11 @@ async function secureWays(
 
 function resourcesOf({ service: name, policy, instances }: ServiceUnderTest): object[] {
   const fallback = instances.find(({ spec }) => spec.role === "fallback")?.spec.service;
-  const subsetOf = (role: string, weight: number) => ({ subset: { role }, weight });
+  const subsetOf = (role: string) => ({ subset: { role } });
   const spec =
     fallback === name
-      ? { backends: [subsetOf("primary", 10_000), subsetOf("fallback", 1)] }
-      : { rules: [{ backends: [{ weight: 10_000 }, { service: fallback, weight: 1 }] }] };
+      ? { backends: [subsetOf("primary"), { ...subsetOf("fallback"), fallback: true }] }
+      : { rules: [{ backends: [{}, { service: fallback, fallback: true }] }] };
   return [
     ...(policy ? [{ kind: "Policy", name, spec: { balancing: policy } }] : []),
     ...(fallback ? [{ kind: "Route", name, spec }] : []),

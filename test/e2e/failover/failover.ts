@@ -34,8 +34,8 @@ const MAX_AT_ONCE = 16;
 
 const FULL: FailoverTiming = { settleMs: 10_000, measureMs: 10_000 };
 
-/** The small run ends before an ejected instance is retried a second time, so that its traffic returns quickly. */
-const SMALL: FailoverTiming = { settleMs: 6_000, measureMs: 4_000 };
+/** Weir may need 8 s of evidence to leave a primary. The small run adds a margin for busy machines. */
+const SMALL: FailoverTiming = { settleMs: 11_000, measureMs: 4_000 };
 
 const HARMLESS_ROUNDS = { small: 1, full: 3 };
 
