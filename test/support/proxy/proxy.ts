@@ -1,6 +1,7 @@
 import { createServer, type RequestListener, type Server } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import type { MeshIdentity } from "../../../src/identity/mesh-identity.ts";
+import { ReachabilityMonitor } from "../../../src/proxy/health/reachability.ts";
 import { EndpointPools } from "../../../src/proxy/relay/endpoint-pools.ts";
 import {
   ProxyListener,
@@ -14,7 +15,6 @@ import { SessionAffinity } from "../../../src/proxy/request/sessions.ts";
 import { AccessLog } from "../../../src/proxy/telemetry/access-log.ts";
 import { AllowedSockets } from "../../../src/proxy/upstream/allowed-sockets.ts";
 import { poolKey } from "../../../src/proxy/upstream/attempt-target.ts";
-import { ReachabilityMonitor } from "../../../src/proxy/health/reachability.ts";
 import {
   type ServiceSettings,
   UpstreamService,
