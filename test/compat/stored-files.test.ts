@@ -266,10 +266,13 @@ test("the resource file uses format version 3 or 4 only while a Route needs that
   expect(heads).toEqual(["2", "3", "4", "2", "6", "2"]);
 });
 
-test("a Route with access restrictions, written by commit 44ace9bc, loads completely", () => {
-  const store = openFileStore(join(copyFixturesToFolder("44ace9bc/policies"), "policies"), clock);
+test.each([
+  ["44ace9bc", contents.GUARDED_ROUTE],
+  ["8b3cd960", contents.FALLBACK_ROUTE],
+])("a Route with access restrictions, written by commit %s, loads completely", (commit, route) => {
+  const store = openFileStore(join(copyFixturesToFolder(`${commit}/policies`), "policies"), clock);
   const { spec = "" } = store.history.get(resourceKey("Route", serviceKey("shop", "edge"))) ?? {};
-  expect(routeSchema.parse(JSON.parse(spec))).toEqual(contents.GUARDED_ROUTE);
+  expect(routeSchema.parse(JSON.parse(spec))).toEqual(route);
 });
 
 test("a NamespaceAccess written by commit 2e5361a4 loads completely, and only its deletion lets older servers read the file", async () => {
