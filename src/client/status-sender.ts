@@ -6,7 +6,7 @@ type StatusStream = Pick<WatchStream, "reportStatus">;
 /** Sends an agent's status only if it has changed or the stream is new, so that a steady agent sends nothing. */
 export class StatusSender {
   #sequence = 0;
-  #sentJson = JSON.stringify(EMPTY_STATUS);
+  #sentJson = JSON.stringify(sanitizeStatus(EMPTY_STATUS));
   #stream: StatusStream | undefined;
 
   /** @returns whether a report was sent */
