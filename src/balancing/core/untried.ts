@@ -12,12 +12,13 @@ export function pickUntried(
   tried: readonly EndpointLoad[],
   random: Random,
 ): EndpointLoad | undefined {
+  const avoided = new Set(tried);
   let best: EndpointLoad | undefined;
   // Start at a random index to break ties randomly.
   const start = Math.floor(random() * loads.length);
   for (let i = 0; i < loads.length; i++) {
     const load = loads[(start + i) % loads.length];
-    if (load === undefined || tried.includes(load)) continue;
+    if (load === undefined || avoided.has(load)) continue;
     if (best === undefined || isBetter(load, best)) best = load;
   }
   return best;

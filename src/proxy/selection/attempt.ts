@@ -6,10 +6,10 @@ import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/connection-meter.ts";
 import type { AttemptEndReason } from "../core/outcome.ts";
 import type { AttemptLimits, Exchange } from "../exchange.ts";
-import { isRead, type OutboundRequest } from "../health/core/request-kind.ts";
+import type { OutboundRequest } from "../health/core/request-kind.ts";
+import { backupResultOf } from "../health/core/trial-schedule.ts";
 import type { SuspectEndpoint } from "../health/reachability.ts";
 import { MAYBE_DOWN_RESULTS, SUSPECT_SILENCE_MS } from "../request/failures.ts";
-import type { BypassedBackend } from "../request/router.ts";
 import {
   type AttemptVerdict,
   mayBeDeadlineMiss,
@@ -18,7 +18,7 @@ import {
   verdictOnConnection,
   verdictOnFailure,
 } from "../upstream/attempt-verdict.ts";
-import type { DivertedConnection } from "../upstream/diversions.ts";
+import type { Diversion, DivertedConnection } from "../upstream/diversions.ts";
 import type { AttemptFindings, UpstreamService } from "../upstream/upstream-service.ts";
 import type { Setback } from "./failed-endpoints.ts";
 import type { Choice, Selection } from "./selection.ts";
@@ -46,7 +46,7 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   /** The end of the measured latency, for a response that may last long. */
   #respondedAtMs: number | undefined;
   /** The primaries, if the attempt goes to a backup or a fallback. */
-  #displaced: BypassedBackend | undefined;
+  #displaced: (Diversion & { readonly service: UpstreamService }) | undefined;
   /** `judged`: the attempt is open, but its silence has been counted. `closed`: this process has closed its connection. */
   #phase: "open" | "judged" | "closed" | "ended" = "open";
 
@@ -112,7 +112,7 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     const { service, load, request } = this;
     this.connection = connection;
     service.stats.connectionOpened(load, connection);
-    this.#displaced?.service.diversions.add(this, this.#displaced.subset);
+    this.#displaced?.service.diversions.add(this, this.#displaced);
     if (request.traffic === "tcp" && service.hasReplies) return;
     // In a protocol without replies, a connection that stays open is the only sign of life.
     if (request.traffic !== "tcp" || load.isUnproven)
@@ -174,7 +174,8 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     if (isRefused) service.stats.refusedByMesh(load);
     const { routing, service: local } = this.#selection;
     routing?.count(isRefused ? "failure" : outcome, respondedAtMs - beganAtMs, service !== local);
-    if (this.#displaced !== undefined) this.#rateBackup(this.#displaced, outcome, nowMs);
+    if (this.#displaced !== undefined)
+      this.#rateBackup(this.#displaced.service, outcome, status, nowMs);
     if (end !== "responded") this.#reportReachability(end, outcome, detail, nowMs);
     return outcome;
   }
@@ -292,19 +293,27 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
       bypassed.service.health.countBypass();
     const fallback = bypassed && routing?.fallbackName;
     if (!fallback && load.endpoint.priority <= this.choice.balancer.primaryPriority) return;
-    const origin = fallback ? bypassed : { service, subset };
-    origin.service.diversions.began(origin.subset, load, fallback, nowMs);
-    this.#displaced = origin;
+    this.#displaced = {
+      ...(fallback ? bypassed : { service, subset }),
+      to: fallback ? `the fallback ${fallback}` : `the backup ${load.endpoint.id}`,
+      isFallback: fallback !== undefined,
+      unconnected: this.choice.unconnected ?? [],
+      route: routing && { called: routing.called, rules: routing.rules },
+    };
+    this.#displaced.service.diversions.began(this.#displaced, nowMs);
   }
 
   /** Tells the displaced instances whether the backup is of any use for this kind of request. */
-  #rateBackup({ service }: BypassedBackend, outcome: AttemptOutcome, nowMs: number): void {
+  #rateBackup(
+    { health }: UpstreamService,
+    outcome: AttemptOutcome,
+    status: number,
+    nowMs: number,
+  ): void {
     const { request, verdict } = this;
     const isUnanswered = verdict === "silent" || verdict === "unanswered";
-    if (this.cause === "connect" || (outcome === "cancelled" && !isUnanswered)) return;
-    // A read-only backup rejects writes with any status, but a 4xx response to a read is an ordinary result.
-    const isRejection =
-      isUnanswered || outcome === "failure" || (outcome === "client_error" && !isRead(request));
-    service.health.backupAnswered(request, isRejection, nowMs);
+    const result = backupResultOf(request, isUnanswered ? "failure" : outcome, status);
+    if (result !== undefined && this.cause !== "connect")
+      health.backupAnswered(request, result, nowMs);
   }
 }

@@ -60,6 +60,8 @@ export interface Choice {
   readonly balancer: EndpointBalancer;
   readonly load: EndpointLoad;
   readonly target: AttemptTarget;
+  /** The endpoints that were passed over because the caller's own connections to them have failed. */
+  readonly unconnected?: readonly EndpointLoad[];
 }
 
 /**
@@ -229,13 +231,13 @@ export class Selection<Request extends OutboundRequest> {
     const key = this.#keyFor(service);
     const load = service.pick(nowMs, this.context.random, key, tried, balancer, this.request);
     if (load === undefined || tried.length === 0) return load;
-    if (balancer.candidates.includes(load) && !tried.includes(load)) return load;
+    const isTried = tried.includes(load);
+    if (!isTried && balancer.candidates.includes(load)) return load;
     // Every candidate has been tried. Another try comes before a backup, unless the request has given up on all of them.
     const { priority } = load.endpoint;
+    const [givenUp, usable] = [new Set(spent), new Set(balancer.usable)];
     const isPreferred = (one: EndpointLoad): boolean =>
-      !spent.includes(one) &&
-      (one.endpoint.priority < priority || tried.includes(load)) &&
-      balancer.usable.includes(one);
+      !givenUp.has(one) && usable.has(one) && (isTried || one.endpoint.priority < priority);
     return tried.filter(isPreferred).sort(byPriority)[0] ?? load;
   }
 

@@ -109,16 +109,8 @@ class BalancedService implements ChannelService, CallContext {
     return () => this.#listeners.delete(listener);
   }
 
-  call({ host, path, header }: CallRequest): ChannelCall {
-    // gRPC does not tell a balancer when a request is complete, so every call is taken to be.
-    return new BalancedCall(this, {
-      traffic: "grpc",
-      method: "POST",
-      host,
-      path,
-      header,
-      isUploaded: true,
-    });
+  call(request: CallRequest): ChannelCall {
+    return new BalancedCall(this, request);
   }
 
   hashOf(request: SentRequest, { settings: { hashOn = "ip" } }: UpstreamService): number {

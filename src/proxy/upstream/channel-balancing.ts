@@ -53,6 +53,8 @@ export interface CallRoute {
 }
 
 export interface CallAttempt {
+  /** The client has sent its last message. Until then, the endpoint's silence means nothing. */
+  uploaded(): void;
   /** Streams may last for hours, so only the time until their headers measures the endpoint's speed. */
   responseBegan(): void;
   /** Records the load report from a response. Call it before `end`. */

@@ -14,6 +14,7 @@ import { countRequest } from "../telemetry/count-request.ts";
 import type {
   CallAttempt,
   CallPick,
+  CallRequest,
   CallRoute,
   ChannelCall,
   ChannelEndpoint,
@@ -33,7 +34,7 @@ export interface CallContext extends SelectionContext<SentRequest> {
 /** Adapts one call of a gRPC channel, which has its own connections and retries, to `Selection`. */
 export class BalancedCall implements ChannelCall {
   readonly #context: CallContext;
-  readonly #request: SentRequest;
+  readonly #request: SentRequest & { isUploaded: boolean };
   readonly #startedAtMs: number;
   #routing: RequestRouting<SentRequest> | undefined;
   /** `undefined` while the call is routed to a service whose endpoints are not yet known. */
@@ -41,9 +42,9 @@ export class BalancedCall implements ChannelCall {
   #latest: Choice | undefined;
   #refusals = 0;
 
-  constructor(context: CallContext, request: SentRequest) {
+  constructor(context: CallContext, { host, path, header }: CallRequest) {
     this.#context = context;
-    this.#request = request;
+    this.#request = { traffic: "grpc", method: "POST", host, path, header, isUploaded: false };
     this.#startedAtMs = context.clock.nowMs();
     this.#decide(this.#startedAtMs);
   }
@@ -77,6 +78,11 @@ export class BalancedCall implements ChannelCall {
     if (typeof choice === "string") return choice;
     const endpoint = context.endpointOf(choice.load);
     if (endpoint === undefined) return "unconnected";
+    if (endpoint.isLeaving) {
+      // gRPC would pick again at once, in an endless loop.
+      endpoint.keepAsLastResort();
+      return "wait";
+    }
     if (unready.includes(endpoint)) return endpoint.isDown ? "unconnected" : "wait";
     this.#latest = choice;
     return { endpoint, begin: () => this.#begin(selection, choice) };
@@ -128,7 +134,7 @@ export class BalancedCall implements ChannelCall {
     if (down.length > 0) selection.route(nowMs);
     const second = selection.next(nowMs);
     selection.failures = failures;
-    return second;
+    return typeof second === "string" ? second : { ...second, unconnected: loadsOf(down) };
   }
 
   #begin(selection: Selection<SentRequest>, choice: Choice): CallAttempt {
@@ -136,6 +142,9 @@ export class BalancedCall implements ChannelCall {
     const attempt = new Attempt(selection, choice, clock.nowMs());
     return {
       reported: (report) => attempt.reported(report, clock.nowMs()),
+      uploaded: () => {
+        this.#request.isUploaded = true;
+      },
       responseBegan: () => {
         attempt.headReceived(clock.nowMs());
         attempt.streamBegan();

@@ -32,6 +32,8 @@ export class BalancedEndpoint implements ChannelEndpoint {
   #cancelTimeout: (() => void) | undefined;
   /** True once the process is no longer registered, or no longer at this address. */
   #hasLeft = false;
+  /** The service's candidates when a call last needed this endpoint although it was draining. */
+  #neededAsOf: readonly EndpointLoad[] | undefined;
 
   constructor(
     load: EndpointLoad,
@@ -60,6 +62,7 @@ export class BalancedEndpoint implements ChannelEndpoint {
   get isLeaving(): boolean {
     if (this.#hasLeft) return true;
     if (this.load.endpoint.state !== "draining") return false;
+    if (this.#neededAsOf === this.upstream.candidates) return false;
     if (this.upstream.failover?.firstUsable("grpc") !== undefined) return true;
     // Draining endpoints are candidates only if no others exist, so checking the first candidate is enough.
     return this.upstream.candidates[0]?.endpoint.state !== "draining";
@@ -94,6 +97,12 @@ export class BalancedEndpoint implements ChannelEndpoint {
     if (!this.isDown || !this.spansRegions || this.isOutdated) return;
     const suspect = { service: this.upstream, load: this.load, traffic: "grpc" } as const;
     this.#channel.ejections?.connectFailed(suspect, "a gRPC channel cannot connect to it");
+  }
+
+  /** Keeps a draining endpoint connected until the service changes, because a Route allows a call no other. */
+  keepAsLastResort(): void {
+    this.#neededAsOf = this.upstream.candidates;
+    this.#channel.clock.after(0, () => this.#channel.notify());
   }
 
   leave(): void {

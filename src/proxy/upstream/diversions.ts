@@ -1,6 +1,7 @@
 import { LONGEST_EJECTION_MS } from "../../balancing/core/ejection-time.ts";
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { LabelSubset } from "../../routing/core/label-subset.ts";
+import type { ServiceRules } from "../../routing/core/service-rules.ts";
 import { isEjectedForRequests, type ServiceHealth } from "../health/core/service-health.ts";
 import type { BackupMoves } from "./backup-moves.ts";
 import type { EndpointBalancer } from "./endpoint-choice.ts";
@@ -13,6 +14,27 @@ const GRACE_MS = 1_000;
 const MAX_NAMED = 3;
 
 const REASON = "the instance is a backup, and its primary is being used again";
+
+/** After this long without a registered primary, the backups count as the primaries, as they would at a new agent. */
+const PROMOTION_MS = 600_000;
+
+/** A request's way to a backup or a fallback. */
+export interface Diversion {
+  /** The instances that the request would have used. */
+  readonly subset: LabelSubset | undefined;
+  /** Such as `the backup standby-1`. */
+  readonly to: string;
+  readonly isFallback: boolean;
+  /** The endpoints to which the caller's own connections have failed. */
+  readonly unconnected: readonly EndpointLoad[];
+  /** The rules that routed the request, and the service whose rules they were. */
+  readonly route:
+    | {
+        readonly called: { readonly rules: ServiceRules | undefined };
+        readonly rules: ServiceRules;
+      }
+    | undefined;
+}
 
 /** A TCP connection or WebSocket that went to a backup or a fallback. */
 export interface DivertedConnection {
@@ -30,11 +52,11 @@ interface Service {
 /** Follows the traffic that has left one service's primaries: reports the move, and brings lasting clients back. */
 export class Diversions {
   readonly #service: Service;
-  /** The instances whose requests began the current move. */
-  #subset: LabelSubset | undefined;
-  #isFallback = false;
-  /** For each connection, the instances that it would have used. */
-  readonly #connections = new Map<DivertedConnection, LabelSubset | undefined>();
+  /** The latest request of the current move. */
+  #latest: Diversion | undefined;
+  #latestAtMs = 0;
+  #hadPrimaryAtMs = 0;
+  readonly #connections = new Map<DivertedConnection, Diversion>();
   #provokedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(service: Service) {
@@ -43,38 +65,32 @@ export class Diversions {
 
   /** Whether the service's requests currently go to another backend of a Route. */
   get isAtFallback(): boolean {
-    return this.#isFallback && this.#service.moves.isAtBackup;
+    return this.#latest?.isFallback === true;
   }
 
-  /**
-   * Records that a request for `subset` goes to a backup or a fallback.
-   * @param fallback the name of the Route's backend; `undefined` for a backup instance
-   */
-  began(
-    subset: LabelSubset | undefined,
-    load: EndpointLoad,
-    fallback: string | undefined,
-    nowMs: number,
-  ): void {
-    const { moves } = this.#service;
+  /** Records a request that goes to a backup or a fallback. A single request's retry is no move. */
+  began(diversion: Diversion, nowMs: number): void {
+    const { subset, to, unconnected } = diversion;
     const choice = this.#service.choiceOf(subset);
-    this.#isFallback = fallback !== undefined;
-    if (!moves.isAtBackup && !choice.isAtPrimaries) {
-      this.#subset = subset;
-      const to = fallback ? `the fallback ${fallback}` : `the backup ${load.endpoint.id}`;
-      moves.left(to, evidenceAgainst(choice), nowMs);
+    if (choice.isAtPrimaries && unconnected.length === 0) return;
+    if (this.#latest === undefined) {
+      this.#hadPrimaryAtMs = nowMs;
+      this.#service.moves.left(to, evidenceAgainst(choice, new Set(unconnected)), nowMs);
     }
+    this.#latest = diversion;
+    this.#latestAtMs = nowMs;
   }
 
   /**
    * Follows a connection that has to return. After a refusal or a failed health check, the backup may have been
    * promoted, so `closeConnectionsOn` decides.
    */
-  add(connection: DivertedConnection, subset: LabelSubset | undefined): void {
+  add(connection: DivertedConnection, diversion: Diversion): void {
+    const { subset } = diversion;
     const { health, settings } = this.#service;
     const isGuess = this.#service.choiceOf(subset).ejected.some((load) => health.isGuess(load));
     if (isGuess || settings.closeConnectionsOn?.includes("failback"))
-      this.#connections.set(connection, subset);
+      this.#connections.set(connection, diversion);
   }
 
   delete(connection: DivertedConnection): void {
@@ -83,18 +99,35 @@ export class Diversions {
 
   review(nowMs: number): void {
     const service = this.#service;
-    if (service.moves.isAtBackup) {
-      const choice = service.choiceOf(this.#subset);
-      if (choice.isAtPrimaries) service.moves.returned(evidenceFor(choice, service.health), nowMs);
+    const why = this.#latest && this.#whyEnded(this.#latest, nowMs);
+    if (why !== undefined) {
+      this.#latest = undefined;
+      service.moves.returned(why, nowMs);
     }
-    for (const [connection, subset] of this.#connections) {
+    for (const [connection, diversion] of this.#connections) {
       if (nowMs - connection.beganAtMs < GRACE_MS) continue;
-      const choice = service.choiceOf(subset);
-      if (choice.isAtPrimaries || this.#provokesTrial(choice, nowMs)) {
+      const choice = service.choiceOf(diversion.subset);
+      if (choice.isAtPrimaries || isOutdated(diversion) || this.#provokesTrial(choice, nowMs)) {
         this.delete(connection);
         connection.close(REASON);
       }
     }
+  }
+
+  #whyEnded(diversion: Diversion, nowMs: number): string | undefined {
+    if (isOutdated(diversion)) return "the Route has changed";
+    const choice = this.#service.choiceOf(diversion.subset);
+    if (choice.isAtPrimaries) {
+      const isConnected =
+        diversion.unconnected.length === 0 ||
+        choice.candidates.some(({ answeredAtMs }) => answeredAtMs > this.#latestAtMs);
+      return isConnected ? evidenceFor(choice, this.#service.health) : undefined;
+    }
+    if (diversion.isFallback || choice.primaries.length > 0) this.#hadPrimaryAtMs = nowMs;
+    if (nowMs - this.#hadPrimaryAtMs < PROMOTION_MS) return undefined;
+    choice.forgetPrimaries();
+    this.#connections.clear();
+    return "no primary has been registered for 10 minutes, so the backups now count as primaries";
   }
 
   /** Whether to close one connection, so that its client's next connection tests a primary that gets no other trial. */
@@ -110,11 +143,21 @@ export class Diversions {
   }
 }
 
-function evidenceAgainst({ primaries }: EndpointBalancer): string {
-  const flaws = primaries.flatMap(({ endpoint: { id, state, weight }, ejection }) => {
+/** Whether the Route that named the primaries has been replaced, so that they may never get requests again. */
+function isOutdated({ route, subset, isFallback }: Diversion): boolean {
+  return (isFallback || subset !== undefined) && route?.called.rules !== route?.rules;
+}
+
+function evidenceAgainst(
+  { primaries }: EndpointBalancer,
+  unconnected: ReadonlySet<EndpointLoad>,
+): string {
+  const flaws = primaries.flatMap((load) => {
+    const { id, state, weight } = load.endpoint;
     if (state === "unhealthy" || state === "draining") return `${id} is ${state}`;
     if (weight === 0) return `${id} has weight 0`;
-    return ejection === undefined ? [] : `${id}: ${ejection.why}`;
+    if (load.ejection !== undefined) return `${id}: ${load.ejection.why}`;
+    return unconnected.has(load) ? `${id}: a gRPC channel cannot connect to it` : [];
   });
   const more = flaws.length > MAX_NAMED ? `; and ${flaws.length - MAX_NAMED} more` : "";
   return flaws.slice(0, MAX_NAMED).join("; ") + more || "no primary is available";

@@ -46,8 +46,7 @@ export class EndpointBalancer {
     this.ejected = loads.filter(
       (load) => load.ejection !== undefined && endpointRank(load.endpoint) === ORDINARY_RANK,
     );
-    for (const { endpoint } of loads)
-      this.primaryPriority = Math.min(this.primaryPriority, endpoint.priority);
+    this.primaryPriority = Math.min(this.primaryPriority, this.#lowestPriority());
   }
 
   /** Whether the registry lists a usable endpoint, whatever this caller has observed. */
@@ -68,6 +67,18 @@ export class EndpointBalancer {
     return this.#loads.filter(({ endpoint }) => endpoint.priority === this.primaryPriority);
   }
 
+  /** Makes the best priority that is still registered the primary one. */
+  forgetPrimaries(): void {
+    this.primaryPriority = this.#lowestPriority();
+  }
+
+  #lowestPriority(): number {
+    return this.#loads.reduce(
+      (lowest, { endpoint }) => Math.min(lowest, endpoint.priority),
+      Number.POSITIVE_INFINITY,
+    );
+  }
+
   /** Returns the primary to which a hashing policy would send the key if no endpoint were ejected. */
   ownerOf(key: number, random: Random): EndpointLoad | undefined {
     if (this.#owners === undefined) {
@@ -82,7 +93,8 @@ export class EndpointBalancer {
   /** Whether every candidate is ejected, or has been tried. */
   isAvoided(tried: readonly EndpointLoad[]): boolean {
     if (this.ejected.length + tried.length === 0) return false;
-    return this.candidates.every((load) => load.ejection !== undefined || tried.includes(load));
+    const avoided = new Set(tried);
+    return this.candidates.every((load) => load.ejection !== undefined || avoided.has(load));
   }
 
   /** All endpoints that are not a last resort, including those that currently get no requests. Candidates come first. */
@@ -93,7 +105,8 @@ export class EndpointBalancer {
 
   canServe(tried: readonly EndpointLoad[]): boolean {
     if (tried.length === 0) return this.#isHealthy;
-    return this.usable.some((load) => !tried.includes(load));
+    const avoided = new Set(tried);
+    return this.usable.some((load) => !avoided.has(load));
   }
 
   /** Picks again after the policy chose an endpoint without the request's port. @returns `undefined` if no candidate has it */

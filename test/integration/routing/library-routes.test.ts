@@ -120,5 +120,9 @@ test("the library's gRPC calls follow a service's route rules", async () => {
   expect(await countResults(150, () => say("flaky"))).toEqual({ v1: 150 });
   expect(await say("hang", "hold")).toBe("4: the attempt timed out");
   servers[1].kill();
-  await waitUntil(async () => expect(await client.say("hello", beta)).toBe("v1"));
+  // The dead instance is still registered as healthy, so the rule opens no other version.
+  await waitUntil(async () =>
+    expect(await client.say("hello", beta)).toMatch(/^14: no connection/),
+  );
+  expect(await client.say("hello")).toBe("v1");
 });

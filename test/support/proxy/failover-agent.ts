@@ -123,6 +123,7 @@ export function aFailoverAgent(config: Partial<DataPlaneConfig> = {}, saved?: Sa
   }
 
   return {
+    clock,
     plane,
     source,
     faults,

@@ -7,7 +7,6 @@ import {
   TEST_EPOCH,
 } from "../../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch, upstreamOf } from "../../../../test/support/client/watching.ts";
-import { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import { explainPage } from "./explain-page.ts";
 import { requireKnownService } from "./known-service.ts";
 import { trafficPage } from "./traffic-page.ts";
@@ -100,7 +99,16 @@ test("the explain page shows that a service's only endpoint gets no requests whi
   const explained = () =>
     explainPage(requireKnownService(table.entries(), NAME), undefined, watch.state, clock.nowMs());
   expect(explained().endpoints).toMatchObject([{ probability: 1 }]);
-  upstream.diversions.began(undefined, new EndpointLoad(ENDPOINT_B), "default/archive", 0);
+  upstream.diversions.began(
+    {
+      subset: undefined,
+      to: "the fallback archive",
+      isFallback: true,
+      unconnected: [],
+      route: undefined,
+    },
+    0,
+  );
   expect(explained().endpoints).toMatchObject([
     { probability: 0, reason: { why: "refused; a Route sends its requests to another service" } },
   ]);

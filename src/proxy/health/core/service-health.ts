@@ -27,7 +27,7 @@ import {
   type OutboundRequest,
   operationOfRequest,
 } from "./request-kind.ts";
-import { TrialSchedule } from "./trial-schedule.ts";
+import { type BackupResult, TrialSchedule } from "./trial-schedule.ts";
 
 /** Skipping a larger share of the endpoints needs stronger evidence. Source: Envoy, `max_ejection_percent`. */
 const USUAL_SHARE = 0.1;
@@ -206,8 +206,8 @@ export class ServiceHealth {
   }
 
   /** Records the result of a request that a backup or another backend received in place of this service's primaries. */
-  backupAnswered(request: OutboundRequest, isRejection: boolean, nowMs: number): void {
-    this.#trials.backupAnswered(operationOfRequest(request), isRejection, nowMs);
+  backupAnswered(request: OutboundRequest, result: BackupResult, nowMs: number): void {
+    this.#trials.backupAnswered(operationOfRequest(request), result, nowMs);
   }
 
   /** Counts a request that another service received, towards the next trial. */
@@ -369,7 +369,7 @@ export class ServiceHealth {
     else if (this.#doubted.delete(load) && this.#doubted.size === 0) {
       this.#former = undefined;
       this.#hasFallback = false;
-      this.#trials.waiveWait();
+      this.#trials.ejectionsEnded();
     }
     return true;
   }

@@ -2,7 +2,9 @@ import { LONGEST_EJECTION_MS } from "../../../balancing/core/ejection-time.ts";
 import { AT_ONCE, trialBackoffMs } from "../../../balancing/core/endpoint-health.ts";
 import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import { OUTLIER_FAILURE_STREAK } from "../../../balancing/core/outlier-evidence.ts";
+import type { AttemptOutcome } from "../../../shared/core/attempt-outcome.ts";
 import { MOMENT_MS } from "./failure-run.ts";
+import { isRead, type OutboundRequest } from "./request-kind.ts";
 
 /** A trial may fail, so this many other requests come between two scheduled trials. */
 export const REQUESTS_PER_TRIAL = 100;
@@ -19,7 +21,29 @@ const REJECTION_GROWTH = 4;
 /** Limits the operations whose results at a backup are remembered. */
 const MAX_OPERATIONS = 64;
 
+/** The statuses with which a standby may turn down a write. Other 4xx statuses concern the request or its client. */
+const STANDBY_STATUSES: ReadonlySet<number> = new Set([403, 405, 409, 421, 423]);
+
+/** The HTTP equivalent of FAILED_PRECONDITION, which is a gRPC standby's usual status. */
+const GRPC_STANDBY_STATUS = 400;
+
+export type BackupResult = "served" | "declined" | "failed";
+
+/** @returns `undefined` if the attempt does not show whether the backup serves the request's operation */
+export function backupResultOf(
+  request: OutboundRequest,
+  outcome: AttemptOutcome,
+  status: number,
+): BackupResult | undefined {
+  if (outcome === "success") return "served";
+  if (outcome === "failure") return "failed";
+  const isOfStandby =
+    STANDBY_STATUSES.has(status) || (request.traffic === "grpc" && status === GRPC_STANDBY_STATUS);
+  return isOfStandby && !isRead(request) ? "declined" : undefined;
+}
+
 interface BackupResults {
+  readonly hasServed: boolean;
   /** The rejections that are still put down to chance. A backup earns this credit with a success. */
   readonly credit: number;
   readonly atMs: number;
@@ -77,15 +101,33 @@ export class TrialSchedule {
     if (results !== undefined) results.isTried = true;
   }
 
-  backupAnswered(operation: string, isRejection: boolean, nowMs: number): void {
-    const { credit: former = 0, atMs = nowMs } = this.#atBackup.get(operation) ?? {};
+  backupAnswered(operation: string, result: BackupResult, nowMs: number): void {
+    const {
+      credit: former = 0,
+      atMs = nowMs,
+      hasServed = false,
+    } = this.#atBackup.get(operation) ?? {};
+    if (result === "declined" && hasServed) return;
+    const isRejection = result !== "served";
     // Concurrent requests are one observation.
     if (isRejection && former < 0 && nowMs - atMs < MOMENT_MS) return;
     const credit = isRejection ? former - 1 : OUTLIER_FAILURE_STREAK - 1;
     this.#atBackup.delete(operation);
-    this.#atBackup.set(operation, { credit, atMs: nowMs, isTried: false });
+    this.#atBackup.set(operation, {
+      hasServed: hasServed || !isRejection,
+      credit,
+      atMs: nowMs,
+      isTried: false,
+    });
     const [oldest = ""] = this.#atBackup.keys();
     if (this.#atBackup.size > MAX_OPERATIONS) this.#atBackup.delete(oldest);
+  }
+
+  /** Forgets what the backup has served, because it may be a standby again at the next move. */
+  ejectionsEnded(): void {
+    this.waiveWait();
+    for (const [operation, { hasServed }] of this.#atBackup)
+      if (hasServed) this.#atBackup.delete(operation);
   }
 
   /** Spares the next trial the wait for other requests. */

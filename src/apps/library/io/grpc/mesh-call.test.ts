@@ -41,6 +41,7 @@ class Stage {
       const beganAtMs = this.nowMs;
       let respondedAtMs: number | undefined;
       return {
+        uploaded: () => void this.told.push("uploaded"),
         reported: () => undefined,
         responseBegan: () => {
           respondedAtMs = this.nowMs;
@@ -54,6 +55,7 @@ class Stage {
     const real = {
       createCall: (_metadata: Metadata, _host: string, _method: string, listener: CallListener) => {
         this.listener = listener;
+        return { halfClose: () => this.told.push("half-closed") };
       },
     };
     const subchannel = {
@@ -64,14 +66,17 @@ class Stage {
   }
 
   /** Starts a picked call, as gRPC does once the call's credentials are available. */
-  start(call: MeshCall): void {
+  start(call: MeshCall) {
     const listener = {
       onReceiveMetadata: () => this.told.push("headers"),
       onReceiveMessage: () => this.told.push("message"),
       onReceiveStatus: () => this.told.push("status"),
     };
-    call.subchannel.getRealSubchannel().createCall(new Metadata(), "h", "m", listener, 1);
+    const stream = call.subchannel
+      .getRealSubchannel()
+      .createCall(new Metadata(), "h", "m", listener, 1);
     call.onCallStarted();
+    return stream;
   }
 }
 
@@ -154,4 +159,12 @@ test("a gRPC call that an overloaded agent refuses is recorded as a 503 for that
   metadata.set("x-weir-refused-by", "overload");
   stage.listener?.onReceiveStatus({ code: Code.UNAVAILABLE, details: "", metadata });
   expect(stage.failures).toEqual([[503, "overload"]]);
+});
+
+test("a gRPC call counts as uploaded only after its last message", () => {
+  const stage = new Stage();
+  const stream = stage.start(stage.call());
+  expect(stage.told).toEqual(["begin"]);
+  stream.halfClose();
+  expect(stage.told).toEqual(["begin", "uploaded", "half-closed"]);
 });

@@ -132,6 +132,11 @@ export class MeshCall implements experimental.PickResult {
       const call =
         ruled?.start((...changed) => subchannel.createCall(...changed), ...given) ??
         subchannel.createCall(...given);
+      const halfClose = call.halfClose.bind(call);
+      call.halfClose = () => {
+        this.#attempt?.uploaded();
+        halfClose();
+      };
       this.#untrack = this.#endpoint.track((why) => call.cancelWithStatus(Code.UNAVAILABLE, why));
       return call;
     };
