@@ -10,7 +10,7 @@ export const CLOSE_CAUSES = ["unhealthy", "failback"] as const;
 
 export type ConnectionCloseCause = (typeof CLOSE_CAUSES)[number];
 
-export const FAILBACK_REASON = "the instance is a backup, and its master is back";
+export const FAILBACK_REASON = "the instance is a backup, and its primary is back";
 
 export interface ServiceCandidatesView {
   /** The endpoints that new requests may go to, the lowest priority number first. */

@@ -174,7 +174,7 @@ test("an ejected endpoint is restored when it starts a streaming response to its
   const { service, sendLasting, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
   sendLasting(10);
   begin(6_003).answeredAtMs = 6_004;
-  service.review(7_004);
+  service.health.review(7_004);
   expect(used()).toEqual(["e0"]);
 });
 
@@ -239,11 +239,11 @@ test("backups take the share of ejected primaries only when the remaining primar
   const { service, send, used } = serviceWith(3, failing, "round_robin", 1);
   for (const load of service.usable.slice(0, 1)) service.health.refused(load, "refused", 0);
   send(50, 0);
-  service.review(1_000);
+  service.health.review(1_000);
   expect(used()).toEqual(["e1"]);
   failing.push("e1");
   send(4, 1_500);
-  service.review(2_000);
+  service.health.review(2_000);
   expect(used()).toEqual(["e1", "e2"]);
 });
 

@@ -317,9 +317,11 @@ export class ProxiedRequest implements AttemptListener {
     this.#isRepeatedTrial =
       selection.isTrial(load, nowMs) && selection.retryAttempts > 0 && isRepeatable(exchange);
     if (this.#isRepeatedTrial && load.health.cause === "silence") {
-      // Keep half of the time for the repetition.
       const leftMs = Math.min(this.#deadlineAtMs - nowMs, service.settings.requestTimeoutMs);
-      this.#attemptEndsAtMs = Math.min(this.#attemptEndsAtMs, nowMs + leftMs / 2);
+      this.#attemptEndsAtMs = Math.min(
+        this.#attemptEndsAtMs,
+        nowMs + service.health.trialTimeoutMs(load, leftMs),
+      );
     }
     this.#attempt = new Attempt(selection, choice, nowMs);
     this.#trace?.attemptBegan(load.endpoint.id, target, nowMs);

@@ -297,6 +297,7 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
       ...(fallback ? bypassed : { service, subset }),
       to: fallback ? `the fallback ${fallback}` : `the backup ${load.endpoint.id}`,
       isFallback: fallback !== undefined,
+      tier: fallback ?? load.endpoint.priority,
       unconnected: this.choice.unconnected ?? [],
       route: routing && { called: routing.called, rules: routing.rules },
     };

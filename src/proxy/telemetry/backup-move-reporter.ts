@@ -17,6 +17,7 @@ interface MovedService {
 
 interface LogState {
   loggedCount: number;
+  loggedReturn?: BackupMoves["lastReturn"];
   windowEndMs: number;
   lines: number;
 }
@@ -66,7 +67,11 @@ export class BackupMoveReporter {
 
   #logNewMoves(moves: BackupMoves, report: BackupMoveReport): void {
     const nowMs = this.#clock.nowMs();
-    const state = this.#logged.get(moves) ?? { loggedCount: 0, windowEndMs: nowMs, lines: 0 };
+    const state: LogState = this.#logged.get(moves) ?? {
+      loggedCount: 0,
+      windowEndMs: nowMs,
+      lines: 0,
+    };
     const newCount = moves.count - state.loggedCount;
     if (newCount === 0) return;
     this.#logged.set(moves, state);
@@ -76,9 +81,11 @@ export class BackupMoveReporter {
     }
     if (state.lines >= LINES_PER_WINDOW) return;
     state.loggedCount = moves.count;
-    state.lines += Math.min(newCount, 2);
-    if (newCount > 1) this.#write(report, !report.isAtBackup, newCount - 2);
-    this.#write(report, report.isAtBackup, 0);
+    const hasBoth = newCount > 1 && moves.lastReturn !== state.loggedReturn;
+    state.loggedReturn = moves.lastReturn;
+    state.lines += hasBoth ? 2 : 1;
+    if (hasBoth) this.#write(report, !report.isAtBackup, newCount - 2);
+    this.#write(report, report.isAtBackup, hasBoth ? 0 : newCount - 1);
   }
 
   #write(

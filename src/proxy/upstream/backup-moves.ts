@@ -7,6 +7,7 @@ interface Move {
 /** Records a service's latest move to a backup and its latest return. `BackupMoveReporter` publishes them. */
 export class BackupMoves {
   #count = 0;
+  #isAtBackup = false;
   #lastDeparture: (Move & { readonly to: string }) | undefined;
   #lastReturn: Move | undefined;
 
@@ -16,7 +17,7 @@ export class BackupMoves {
   }
 
   get isAtBackup(): boolean {
-    return this.#count % 2 === 1;
+    return this.#isAtBackup;
   }
 
   get lastDeparture(): (Move & { readonly to: string }) | undefined {
@@ -29,7 +30,12 @@ export class BackupMoves {
 
   /** Does nothing while requests already go to a backup. @param to such as `the backup standby-1` */
   left(to: string, evidence: string, nowMs: number): void {
-    if (this.isAtBackup) return;
+    if (!this.isAtBackup) this.movedOn(to, evidence, nowMs);
+  }
+
+  /** Records a move even if requests already go to another backup. */
+  movedOn(to: string, evidence: string, nowMs: number): void {
+    this.#isAtBackup = true;
     this.#count += 1;
     this.#lastDeparture = { to, evidence, atMs: nowMs };
   }
@@ -38,6 +44,7 @@ export class BackupMoves {
   returned(evidence: string, nowMs: number): void {
     if (!this.isAtBackup) return;
     this.#count += 1;
+    this.#isAtBackup = false;
     this.#lastReturn = { evidence, atMs: nowMs };
   }
 }

@@ -113,6 +113,10 @@ class BalancedService implements ChannelService, CallContext {
     return new BalancedCall(this, request);
   }
 
+  adopt(call: ChannelCall): void {
+    if (call instanceof BalancedCall) call.moveTo(this);
+  }
+
   hashOf(request: SentRequest, { settings: { hashOn = "ip" } }: UpstreamService): number {
     if (hashOn === "ip") return this.#clientKey;
     return hashOfKey(affinityKeyInRequest(request, hashOn), this.random);

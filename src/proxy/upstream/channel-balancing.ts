@@ -108,6 +108,9 @@ export interface ChannelService {
   /** Routes a new call. */
   call(request: CallRequest): ChannelCall;
 
+  /** Takes over a call, which gRPC may have routed through the subscription that it closed when the channel became idle. */
+  adopt(call: ChannelCall): void;
+
   /** Returns the monotonic time. */
   nowMs(): number;
 

@@ -33,7 +33,7 @@ export interface CallContext extends SelectionContext<SentRequest> {
 
 /** Adapts one call of a gRPC channel, which has its own connections and retries, to `Selection`. */
 export class BalancedCall implements ChannelCall {
-  readonly #context: CallContext;
+  #context: CallContext;
   readonly #request: SentRequest & { isUploaded: boolean };
   readonly #startedAtMs: number;
   #routing: RequestRouting<SentRequest> | undefined;
@@ -86,6 +86,12 @@ export class BalancedCall implements ChannelCall {
     if (unready.includes(endpoint)) return endpoint.isDown ? "unconnected" : "wait";
     this.#latest = choice;
     return { endpoint, begin: () => this.#begin(selection, choice) };
+  }
+
+  moveTo(context: CallContext): void {
+    if (context === this.#context) return;
+    this.#context = context;
+    this.#selection = undefined;
   }
 
   whyEmpty(): string {

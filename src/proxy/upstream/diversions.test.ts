@@ -103,3 +103,41 @@ test("a gRPC channel connects to a draining instance if the Route excludes all o
   await pass(10);
   expect(picked).toMatchObject([{ id: "old0", isWanted: true, isLeaving: false }]);
 });
+
+test("a move from one backup to the next is reported", async () => {
+  const spare = meshEndpoints("spare", 1).map((one) => ({ ...one, priority: 2 }));
+  const { load, faults, moves } = anAgent([...PRIMARY, ...BACKUP, ...spare]);
+  for (const name of ["primary", "backup"]) {
+    faults.set(name, "closed");
+    await load(2);
+  }
+  expect(moves).toMatchObject({
+    count: 2,
+    isAtBackup: true,
+    lastDeparture: { to: "the backup spare0", evidence: expect.stringContaining("backup0: ") },
+  });
+});
+
+/** Returns a request that the primary never answers, and the instances that it has reached with their timeouts. */
+function hangingAtPrimary({ clock }: ReturnType<typeof anAgent>, patienceMs: number) {
+  const reached: string[] = [];
+  const attempt: Exchange["attempt"] = ({ address }, _limits, _route, timeoutMs, listener) => {
+    reached.push(`${address.value} ${timeoutMs}`);
+    const end = timeoutMs < patienceMs ? "timed-out" : "client-gone";
+    if (address.value === "backup0") listener.attemptEnded("responded", 200, "");
+    else clock.after(Math.min(timeoutMs, patienceMs), () => listener.attemptEnded(end, 0, ""));
+  };
+  return { request: { method: "GET", isUploaded: true, attempt }, reached };
+}
+
+test("a fixed pool of clients leaves a hung primary after one wait, and a trial leaves time for its repetition", async () => {
+  const agent = anAgent([...PRIMARY, ...BACKUP]);
+  const { request, reached } = hangingAtPrimary(agent, 9_000);
+  for (let i = 0; i < 5; i++) agent.send(request);
+  await agent.pass(9_100);
+  for (let i = 0; i < 2; i++) {
+    agent.send(request);
+    await agent.pass(5_000);
+  }
+  expect(reached.slice(5)).toEqual(["backup0 15000", "primary0 4500", "backup0 10500"]);
+});

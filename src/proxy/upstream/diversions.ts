@@ -1,5 +1,6 @@
 import { LONGEST_EJECTION_MS } from "../../balancing/core/ejection-time.ts";
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import { FAILBACK_REASON } from "../../balancing/core/unwanted-connections.ts";
 import type { LabelSubset } from "../../routing/core/label-subset.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
 import { isEjectedForRequests, type ServiceHealth } from "../health/core/service-health.ts";
@@ -13,8 +14,6 @@ const GRACE_MS = 1_000;
 /** Keeps a log line short when many primaries have failed. */
 const MAX_NAMED = 3;
 
-const REASON = "the instance is a backup, and its primary is being used again";
-
 /** After this long without a registered primary, the backups count as the primaries, as they would at a new agent. */
 const PROMOTION_MS = 600_000;
 
@@ -25,6 +24,8 @@ export interface Diversion {
   /** Such as `the backup standby-1`. */
   readonly to: string;
   readonly isFallback: boolean;
+  /** The fallback's name, or the backup's priority. */
+  readonly tier: string | number;
   /** The endpoints to which the caller's own connections have failed. */
   readonly unconnected: readonly EndpointLoad[];
   /** The rules that routed the request, and the service whose rules they were. */
@@ -55,6 +56,7 @@ export class Diversions {
   /** The latest request of the current move. */
   #latest: Diversion | undefined;
   #latestAtMs = 0;
+  readonly #reportedTiers = new Set<Diversion["tier"]>();
   #hadPrimaryAtMs = 0;
   readonly #connections = new Map<DivertedConnection, Diversion>();
   #provokedAtMs = Number.NEGATIVE_INFINITY;
@@ -70,48 +72,60 @@ export class Diversions {
 
   /** Records a request that goes to a backup or a fallback. A single request's retry is no move. */
   began(diversion: Diversion, nowMs: number): void {
-    const { subset, to, unconnected } = diversion;
+    const { subset, to, tier, unconnected } = diversion;
     const choice = this.#service.choiceOf(subset);
     if (choice.isAtPrimaries && unconnected.length === 0) return;
-    if (this.#latest === undefined) {
+    if (!this.#reportedTiers.has(tier)) {
+      const { moves } = this.#service;
+      const evidence = evidenceAgainst(choice, new Set(unconnected));
+      if (moves.isAtBackup) moves.movedOn(to, evidence, nowMs);
+      else moves.left(to, evidence, nowMs);
+      this.#reportedTiers.add(tier);
       this.#hadPrimaryAtMs = nowMs;
-      this.#service.moves.left(to, evidenceAgainst(choice, new Set(unconnected)), nowMs);
     }
     this.#latest = diversion;
     this.#latestAtMs = nowMs;
   }
 
-  /**
-   * Follows a connection that has to return. After a refusal or a failed health check, the backup may have been
-   * promoted, so `closeConnectionsOn` decides.
-   */
   add(connection: DivertedConnection, diversion: Diversion): void {
-    const { subset } = diversion;
-    const { health, settings } = this.#service;
-    const isGuess = this.#service.choiceOf(subset).ejected.some((load) => health.isGuess(load));
-    if (isGuess || settings.closeConnectionsOn?.includes("failback"))
+    if (this.#service.choiceOf(diversion.subset).ejected.length > 0 || this.#alwaysFailsBack)
       this.#connections.set(connection, diversion);
+  }
+
+  get #alwaysFailsBack(): boolean {
+    return this.#service.settings.closeConnectionsOn?.includes("failback") === true;
   }
 
   delete(connection: DivertedConnection): void {
     this.#connections.delete(connection);
   }
 
-  review(nowMs: number): void {
+  /** @returns the number of connections that were closed */
+  review(nowMs: number): number {
     const service = this.#service;
     const why = this.#latest && this.#whyEnded(this.#latest, nowMs);
     if (why !== undefined) {
       this.#latest = undefined;
+      this.#reportedTiers.clear();
       service.moves.returned(why, nowMs);
     }
+    let closedCount = 0;
     for (const [connection, diversion] of this.#connections) {
       if (nowMs - connection.beganAtMs < GRACE_MS) continue;
       const choice = service.choiceOf(diversion.subset);
-      if (choice.isAtPrimaries || isOutdated(diversion) || this.#provokesTrial(choice, nowMs)) {
+      // Once health checks confirm the failure, the backup may get promoted, so `closeConnectionsOn` decides.
+      if (!choice.hasInstances && !this.#alwaysFailsBack) this.delete(connection);
+      else if (
+        choice.isAtPrimaries ||
+        isOutdated(diversion) ||
+        this.#provokesTrial(choice, nowMs)
+      ) {
         this.delete(connection);
-        connection.close(REASON);
+        connection.close(FAILBACK_REASON);
+        closedCount += 1;
       }
     }
+    return closedCount;
   }
 
   #whyEnded(diversion: Diversion, nowMs: number): string | undefined {
@@ -149,10 +163,10 @@ function isOutdated({ route, subset, isFallback }: Diversion): boolean {
 }
 
 function evidenceAgainst(
-  { primaries }: EndpointBalancer,
+  { primaries, ejected }: EndpointBalancer,
   unconnected: ReadonlySet<EndpointLoad>,
 ): string {
-  const flaws = primaries.flatMap((load) => {
+  const flaws = [...new Set([...primaries, ...ejected])].flatMap((load) => {
     const { id, state, weight } = load.endpoint;
     if (state === "unhealthy" || state === "draining") return `${id} is ${state}`;
     if (weight === 0) return `${id} has weight 0`;

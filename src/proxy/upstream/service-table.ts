@@ -156,7 +156,15 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
 
   /** Applies the passage of time to all services. Call about once a second. */
   review(nowMs: number): void {
-    for (const { upstream } of this.#entries.values()) upstream.review(nowMs);
+    for (const { key, upstream } of this.#entries.values()) {
+      upstream.health.review(nowMs);
+      const closed = upstream.diversions.review(nowMs);
+      if (closed > 0)
+        this.#options.log.info(
+          { service: key, closed },
+          "closed connections to a backup, so that their clients try the primary",
+        );
+    }
     // A client that leaves causes no event, so its waiting request is released here.
     this.wakeWaiting();
   }

@@ -243,12 +243,6 @@ export class UpstreamService {
     return choice;
   }
 
-  /** Applies the passage of time, also while no requests arrive. Call about once a second. */
-  review(nowMs: number): void {
-    this.health.review(nowMs);
-    this.diversions.review(nowMs);
-  }
-
   setEjection(isEnabled: boolean): void {
     this.health.setEnabled(isEnabled);
   }

@@ -112,11 +112,10 @@ function findStuck(
   return unused && `${unused.id} got none of the last ${late.length} requests`;
 }
 
-/** Connections that moved because of refusals or health checks return only with `closeConnectionsOn: failback`. */
+/** Connections that moved during a failure that health checks notice return only with `closeConnectionsOn: failback`. */
 function mayStay(scenario: Scenario, { beganAtMs }: Trip): boolean {
-  const { traffic, closesOnFailback, condition, isNoticed, untilMs } = scenario;
+  const { traffic, closesOnFailback, isNoticed, untilMs } = scenario;
   if (traffic !== "tcp-pool" || closesOnFailback) return false;
-  if (condition === "refuses") return beganAtMs < untilMs + RETURN.withinMs;
   return isNoticed && beganAtMs < untilMs + HEALTH_CHECK.riseMs;
 }
 

@@ -104,6 +104,7 @@ test("the explain page shows that a service's only endpoint gets no requests whi
       subset: undefined,
       to: "the fallback archive",
       isFallback: true,
+      tier: "archive",
       unconnected: [],
       route: undefined,
     },

@@ -95,7 +95,6 @@ export class Evidence {
     else if (atMs - priority.sampledAtMs >= SAMPLE_MS) {
       priority.sampledAtMs = atMs;
       priority.servedOperation = operationOfRequest(request);
-      this.#slow.delete(priority.servedOperation);
     }
   }
 
@@ -134,6 +133,11 @@ export class Evidence {
   dismiss(load: EndpointLoad): void {
     if (this.#runs.has(load)) this.#priorityOf(load).run = undefined;
     this.forget(load);
+  }
+
+  clear(): void {
+    for (const load of this.#runs.keys()) this.dismiss(load);
+    this.#waits.clear();
   }
 
   #noteSlow(operation: string, nowMs: number): void {

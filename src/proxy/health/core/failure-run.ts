@@ -16,6 +16,8 @@ const ENOUGH = { operations: 8, clients: 3 };
 /** Counts the separate moments at which something failed. */
 class Moments {
   count = 0;
+  /** The requests that have gone unanswered. A fixed pool of clients sends them all at one moment, and then waits. */
+  requests = 0;
   sinceMs = Number.POSITIVE_INFINITY;
   untilMs = Number.NEGATIVE_INFINITY;
   #countedAtMs = Number.NEGATIVE_INFINITY;
@@ -39,6 +41,8 @@ export class FailureRun {
   /** The cause and the time of the latest failure. */
   cause: FailureCause = "errors";
   failedAtMs: number;
+  /** The longest time that a client has waited in vain; 0 if none has. */
+  longestWaitMs = 0;
   readonly #servedOperation: string | undefined;
   readonly #usualFailureRate: number;
   readonly #operations = new Set<string>();
@@ -89,6 +93,12 @@ export class FailureRun {
     this.#errors.add(nowMs, nowMs);
   }
 
+  /** Counts a request that ended without a response. @param openCount the unanswered requests, including this one */
+  countUnanswered(waitedMs: number, openCount: number): void {
+    this.longestWaitMs = Math.max(this.longestWaitMs, waitedMs);
+    this.#silence.requests = Math.max(this.#silence.requests + 1, openCount);
+  }
+
   include({ operation, client, isWrite }: RequestKind): void {
     if (this.#operations.size < ENOUGH.operations) this.#operations.add(operation);
     if (this.#clients.size < ENOUGH.clients) this.#clients.add(client);
@@ -103,8 +113,8 @@ export class FailureRun {
 
   /** Whether the run justifies leaving a priority. @param peerFailureRate the failure rate of equal instances */
   isLasting(peerFailureRate: number): boolean {
-    const { count, spanMs } = this.#moments;
-    if (count < LASTING_MOMENTS) return false;
+    const { count, requests, spanMs } = this.#moments;
+    if (Math.max(count, requests) < LASTING_MOMENTS) return false;
     if (this.cause !== "errors") return spanMs >= PATIENCE_MS;
     const rate = Math.max(this.#usualFailureRate, peerFailureRate);
     return (

@@ -32,6 +32,8 @@ import { type BackupResult, TrialSchedule } from "./trial-schedule.ts";
 /** Skipping a larger share of the endpoints needs stronger evidence. Source: Envoy, `max_ejection_percent`. */
 const USUAL_SHARE = 0.1;
 
+const FULL_TRIAL_EVERY = 8;
+
 const PARDONED: HealthEvent = { type: "pardoned" };
 
 export interface JudgedAttempt extends OpenAttempt {
@@ -88,7 +90,9 @@ export class ServiceHealth {
 
   setEnabled(isEnabled: boolean): void {
     this.#isEnabled = isEnabled;
-    if (!isEnabled) this.#apply([...this.#doubted], PARDONED, 0);
+    if (isEnabled) return;
+    this.#evidence.clear();
+    this.#apply([...this.#doubted], PARDONED, 0);
   }
 
   /**
@@ -119,9 +123,13 @@ export class ServiceHealth {
     return this.#trials.isRejected(operationOfRequest(request), nowMs);
   }
 
-  /** Whether the endpoint's ejection rests on errors or timeouts, which prove less than a refused connection. */
-  isGuess(load: EndpointLoad): boolean {
-    return isEjectedForRequests(load) || this.#evidence.runOf(load)?.cause === "connect";
+  /**
+   * Returns how long a trial that can be repeated waits for a silent endpoint: half of the time that clients have been seen to
+   * wait. Some trials get all of their time, so that an instance that has become slower can return too.
+   */
+  trialTimeoutMs(load: EndpointLoad, leftMs: number): number {
+    if ((load.health.trials + 1) % FULL_TRIAL_EVERY === 0) return leftMs;
+    return Math.min(leftMs, this.#evidence.runOf(load)?.longestWaitMs || leftMs) / 2;
   }
 
   /** Whether sticky sessions may leave the endpoint. Their state is then lost, so a broken page does not suffice. */
@@ -158,7 +166,10 @@ export class ServiceHealth {
     nowMs: number,
   ): void {
     if (!this.#isJudged(load)) return;
-    this.#evidence.failed(load, cause, beganAtMs, nowMs);
+    const run = this.#evidence.failed(load, cause, beganAtMs, nowMs);
+    if (cause === "silence")
+      for (const one of [run, this.#evidence.sharedRunOf(load)])
+        one?.countUnanswered(nowMs - beganAtMs, load.unanswered);
     this.#evidence.include(load, kindOf(request, this.#service.settings));
     // An error response also proves that the application behind an agent runs.
     if (load.isUnproven && load.answeredAtMs >= beganAtMs) this.#apply([load], PARDONED, nowMs);
@@ -298,7 +309,9 @@ export class ServiceHealth {
     const failing = this.#evidence.failingWith(load);
     if (failing.some((one) => this.#isVouchedFor(one, this.#evidence.runOf(one) ?? shared)))
       return false;
-    this.#apply(failing, { type: "failed", cause: shared.cause, why: shared.evidence }, nowMs);
+    const why =
+      failing.length > 1 ? `together with its peers, ${shared.evidence}` : shared.evidence;
+    this.#apply(failing, { type: "failed", cause: shared.cause, why }, nowMs);
     return true;
   }
 

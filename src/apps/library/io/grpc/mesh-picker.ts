@@ -47,6 +47,7 @@ export class MeshPicker implements experimental.Picker {
   pick(args: experimental.PickArgs): experimental.PickResult {
     const call = callFromPickArgs(args) ?? this.#service.call(UNKNOWN_REQUEST);
     const { leaves, unready } = this.#connections;
+    this.#service.adopt(call);
     const picked = call.pick(unready);
     const { route } = call;
     const redirect = route?.decision.redirect;
