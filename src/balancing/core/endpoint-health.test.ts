@@ -19,7 +19,7 @@ const EVENTS = {
   agentProbe: { type: "connected", isProven: false },
   trial: { type: "trial-began", maxBackoffMs: 30_000 },
   peer: { type: "peer-recovered" },
-  overload: { type: "peers-overloaded" },
+  overload: { type: "peers-reviewed", areOverloaded: true },
   pardon: { type: "pardoned" },
   time: { type: "time-passed" },
 } satisfies Record<string, HealthEvent>;

@@ -36,7 +36,7 @@ export type HealthEvent =
   | { readonly type: "connected"; readonly isProven: boolean }
   | { readonly type: "trial-began"; readonly maxBackoffMs: number }
   | { readonly type: "peer-recovered" }
-  | { readonly type: "peers-overloaded" }
+  | { readonly type: "peers-reviewed"; readonly areOverloaded: boolean }
   /** The ejection has lost its purpose, or newer evidence overrides it. */
   | { readonly type: "pardoned" }
   | { readonly type: "time-passed" };
@@ -87,8 +87,10 @@ export function nextHealth(
       return health.untilMs === undefined || health.state === "on-trial"
         ? health
         : { ...health, untilMs: AT_ONCE };
-    case "peers-overloaded":
-      return health.state === "failed" && !health.spills ? { ...health, spills: true } : health;
+    case "peers-reviewed":
+      return health.state === "failed" && health.spills !== event.areOverloaded
+        ? { ...health, spills: event.areOverloaded }
+        : health;
     case "pardoned":
       return SERVING;
     case "time-passed":

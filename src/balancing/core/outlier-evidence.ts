@@ -17,7 +17,7 @@ const MAX_CHANCE = { usual: 1e-3, drastic: 1e-6 };
 const MAX_COUNTED_ROW = 50;
 
 /** If the other endpoints' failure rate rises by this much after an ejection, they probably cannot take the extra load. */
-const HARMFUL_RISE = 0.15;
+export const HARMFUL_RISE = 0.15;
 
 /** The maximum number of alternative endpoints to sample. */
 const MAX_COMPARED = 16;
@@ -80,17 +80,6 @@ export function isStreakSignificant(
 /** Whether this many consecutive failures are too many for an endpoint that merely fails at the given rate. */
 export function isBeyondChance(failures: number, usualRate: number): boolean {
   return failures >= MAX_COUNTED_ROW || usualRate ** failures < MAX_CHANCE.drastic;
-}
-
-/** Whether the endpoints fail or shed so many requests that they probably cannot take the load of ejected endpoints. */
-export function areOverloaded(loads: readonly EndpointLoad[], nowMs: number): boolean {
-  return (
-    loads.length > 0 &&
-    loads.every(
-      (load) =>
-        recentFailureRate(load, nowMs) > HARMFUL_RISE || nowMs - load.shedAtMs < FAILING_FOR_MS,
-    )
-  );
 }
 
 export function recentFailureRate(

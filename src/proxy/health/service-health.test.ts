@@ -234,17 +234,23 @@ test("sticky sessions leave an unreachable endpoint, but stay on an endpoint eje
   expect([outlier, unreachable].map((load) => service.takesSessions(load))).toEqual([true, false]);
 });
 
-test("backups take the share of ejected primaries only when the remaining primaries begin to fail", () => {
+test("backups take the share of ejected primaries only when the remaining primaries keep failing", () => {
   const failing: string[] = [];
   const { service, send, used } = serviceWith(3, failing, "round_robin", 1);
   for (const load of service.usable.slice(0, 1)) service.health.refused(load, "refused", 0);
   send(50, 0);
   service.health.review(1_000);
   expect(used()).toEqual(["e1"]);
-  failing.push("e1");
-  send(4, 1_500);
-  service.health.review(2_000);
-  expect(used()).toEqual(["e1", "e2"]);
+  const usedAt = (nowMs: number, failures: number) => {
+    failing.push("e1");
+    send(failures, nowMs);
+    failing.pop();
+    send(4, nowMs + 1);
+    service.health.review(nowMs + 2);
+    return used().join();
+  };
+  expect([2_000, 3_000, 4_000].map((nowMs) => usedAt(nowMs, 4))).toEqual(["e1", "e1", "e1,e2"]);
+  expect([10_000, 35_000].map((nowMs) => usedAt(nowMs, 0))).toEqual(["e1,e2", "e1"]);
 });
 
 test("turning ejection off ends all ejections, and prevents new ones", () => {

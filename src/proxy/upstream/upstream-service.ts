@@ -450,8 +450,10 @@ export class UpstreamService {
   #loadFor(endpoint: Endpoint, former: EndpointLoad | undefined): EndpointLoad {
     if (former?.endpoint.registrationId === endpoint.registrationId) {
       // The endpoint became healthy again, which supersedes this agent's earlier ejection.
-      if (former.endpoint.state === "unhealthy" && endpoint.state === "healthy")
+      if (former.endpoint.state === "unhealthy" && endpoint.state === "healthy") {
         this.health.forget(former);
+        this.#scores.discountOutage(former);
+      }
       former.endpoint = endpoint;
       return former;
     }

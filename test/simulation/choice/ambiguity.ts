@@ -81,7 +81,8 @@ function seemsFailed(records: readonly RequestRecord[]): boolean {
   // Errors at one moment are over, whereas unanswered requests go on waiting.
   const isWaiting = records.some((one) => one.endedAtMs - one.arrival.atMs >= LASTING_MS);
   let streak: number[] = [];
-  for (const { arrival, result } of records) {
+  let waitsUntilMs = 0;
+  for (const { arrival, result, endedAtMs } of records) {
     const firstAtMs = streak[0] ?? arrival.atMs;
     const isSpread = (streak.at(-1) ?? 0) - firstAtMs >= EVIDENCE.spanMs;
     if (
@@ -90,8 +91,13 @@ function seemsFailed(records: readonly RequestRecord[]): boolean {
       arrival.atMs - firstAtMs >= LASTING_MS
     )
       return true;
-    if (result !== "ok" || arrival.takesMs >= LASTING_MS) streak.push(arrival.atMs);
-    else streak = [];
+    if (result !== "ok" || arrival.takesMs >= LASTING_MS) {
+      streak.push(arrival.atMs);
+      waitsUntilMs = Math.max(waitsUntilMs, endedAtMs);
+    } else {
+      // The silence begins with this response if an earlier request is still waiting.
+      streak = waitsUntilMs > endedAtMs ? [endedAtMs] : [];
+    }
   }
   return false;
 }

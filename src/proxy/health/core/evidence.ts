@@ -1,7 +1,7 @@
 import type { FailureCause } from "../../../balancing/core/endpoint-health.ts";
 import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import { recentFailureRate } from "../../../balancing/core/outlier-evidence.ts";
-import { FailureRun, MOMENT_MS, PATIENCE_MS } from "./failure-run.ts";
+import { FailureRun, MOMENT_MS, PATIENCE_MS, SEVERAL_OPERATIONS } from "./failure-run.ts";
 import { type OutboundRequest, operationOfRequest, type RequestKind } from "./request-kind.ts";
 
 /** Naming an operation takes time, so successes are sampled at this interval. */
@@ -9,9 +9,6 @@ const SAMPLE_MS = 250;
 
 /** Limits the open attempts that are watched per silent endpoint. */
 const MAX_WAITS = 16;
-
-/** If this many different operations wait at once, no single slow operation explains the silence. */
-const SEVERAL_OPERATIONS = 3;
 
 /** How many slow operations are remembered, and for how long. */
 const SLOW = { maxCount: 32, forMs: 600_000 };

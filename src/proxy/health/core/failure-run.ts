@@ -10,6 +10,9 @@ const LASTING_MOMENTS = 3;
 /** Silence for this long is a failure. Most pauses are shorter, and a hung primary still loses its traffic within 10 s. */
 export const PATIENCE_MS = 8_000;
 
+/** No single slow or broken page explains trouble with this many different operations. */
+export const SEVERAL_OPERATIONS = 3;
+
 /** Once this many operations or clients have failed, the others are presumed to fail too. */
 const ENOUGH = { operations: 8, clients: 3 };
 
@@ -67,9 +70,14 @@ export class FailureRun {
   }
 
   /** Whether the run affects something that used to work, rather than only a page that may always have been broken. */
-  get breaksWhatWorked(): boolean {
+  get #breaksWhatWorked(): boolean {
     const served = this.#servedOperation;
     return served === undefined || this.#hasOperation(served);
+  }
+
+  /** Whether the run is more than one broken page. */
+  get isBroad(): boolean {
+    return this.#breaksWhatWorked || this.#operations.size >= SEVERAL_OPERATIONS;
   }
 
   get evidence(): string {
@@ -118,7 +126,7 @@ export class FailureRun {
     if (this.cause !== "errors") return spanMs >= PATIENCE_MS;
     const rate = Math.max(this.#usualFailureRate, peerFailureRate);
     return (
-      (this.breaksWhatWorked || spanMs >= PATIENCE_MS) && isBeyondChance(this.#errorCount, rate)
+      (this.#breaksWhatWorked || spanMs >= PATIENCE_MS) && isBeyondChance(this.#errorCount, rate)
     );
   }
 

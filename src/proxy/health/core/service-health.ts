@@ -10,7 +10,6 @@ import {
 import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import {
   type AlternativeFailureRates,
-  areOverloaded,
   isEjectionHarmful,
   isStreakSignificant,
   meanFailureRates,
@@ -20,6 +19,7 @@ import type { ConnectionTracker } from "../../../telemetry/core/connection-track
 import { EstablishedConnections } from "./established-connections.ts";
 import { Evidence, type OpenAttempt } from "./evidence.ts";
 import { type FailureRun, MOMENT_MS } from "./failure-run.ts";
+import { PeerOverload } from "./peer-overload.ts";
 import {
   ANY_REQUEST,
   isRepeatable,
@@ -75,6 +75,7 @@ export class ServiceHealth {
   readonly #doubted = new Set<EndpointLoad>();
   /** The other endpoints' failure rates before the current ejections. A rise shows that the ejections overload them. */
   #former: AlternativeFailureRates | undefined;
+  #overload = new PeerOverload();
   #isEnabled = true;
   #isTcp = false;
   #reviewAtMs = Number.NEGATIVE_INFINITY;
@@ -136,7 +137,7 @@ export class ServiceHealth {
   endsSessions(load: EndpointLoad): boolean {
     if (load.health.state !== "failed") return false;
     const runs = [this.#evidence.runOf(load), this.#evidence.sharedRunOf(load)];
-    return runs.some((run) => run?.breaksWhatWorked);
+    return runs.some((run) => run?.isBroad);
   }
 
   /** Call before the attempt counts as in flight. */
@@ -218,7 +219,9 @@ export class ServiceHealth {
 
   /** Records the result of a request that a backup or another backend received in place of this service's primaries. */
   backupAnswered(request: OutboundRequest, result: BackupResult, nowMs: number): void {
-    this.#trials.backupAnswered(operationOfRequest(request), result, nowMs);
+    // A backup that stops failing suggests that a shared dependency is back.
+    if (this.#trials.backupAnswered(operationOfRequest(request), result, nowMs))
+      this.#apply([...this.#doubted], { type: "peer-recovered" }, nowMs);
   }
 
   /** Counts a request that another service received, towards the next trial. */
@@ -245,12 +248,9 @@ export class ServiceHealth {
     for (const load of this.#doubted)
       if (this.#isStreaming(load, nowMs) && this.#recovers(load, nowMs, nowMs))
         this.#evidence.dismiss(load);
-    const { usable } = this.#service;
-    const inUse = usable.filter(
-      ({ endpoint }) => endpoint.priority === usable[0]?.endpoint.priority,
-    );
-    if (areOverloaded(inUse, nowMs))
-      this.#apply([...this.#doubted], { type: "peers-overloaded" }, nowMs);
+    // Failed TCP connections do not show whether the instance or their client is the cause.
+    const areOverloaded = !this.#isTcp && this.#overload.review(this.#service.usable, nowMs);
+    this.#apply([...this.#doubted], { type: "peers-reviewed", areOverloaded }, nowMs);
   }
 
   /** Ends the ejections for failed requests if those requests have no better place left. */
@@ -280,6 +280,7 @@ export class ServiceHealth {
   #recovers(load: EndpointLoad, beganAtMs: number, nowMs: number): boolean {
     this.#apply([load], { type: "answered", beganAtMs }, nowMs);
     if (load.health !== SERVING) return false;
+    this.#overload = new PeerOverload();
     // Endpoints often recover together, and the first one must not get all requests.
     this.#apply([...this.#doubted], { type: "peer-recovered" }, nowMs);
     return true;
@@ -381,6 +382,7 @@ export class ServiceHealth {
     if (next !== SERVING) this.#doubted.add(load);
     else if (this.#doubted.delete(load) && this.#doubted.size === 0) {
       this.#former = undefined;
+      this.#overload = new PeerOverload();
       this.#hasFallback = false;
       this.#trials.ejectionsEnded();
     }

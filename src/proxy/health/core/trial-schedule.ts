@@ -101,16 +101,17 @@ export class TrialSchedule {
     if (results !== undefined) results.isTried = true;
   }
 
-  backupAnswered(operation: string, result: BackupResult, nowMs: number): void {
+  /** @returns whether the backup has served an operation that it used to reject */
+  backupAnswered(operation: string, result: BackupResult, nowMs: number): boolean {
     const {
       credit: former = 0,
       atMs = nowMs,
       hasServed = false,
     } = this.#atBackup.get(operation) ?? {};
-    if (result === "declined" && hasServed) return;
+    if (result === "declined" && hasServed) return false;
     const isRejection = result !== "served";
     // Concurrent requests are one observation.
-    if (isRejection && former < 0 && nowMs - atMs < MOMENT_MS) return;
+    if (isRejection && former < 0 && nowMs - atMs < MOMENT_MS) return false;
     const credit = isRejection ? former - 1 : OUTLIER_FAILURE_STREAK - 1;
     this.#atBackup.delete(operation);
     this.#atBackup.set(operation, {
@@ -121,6 +122,7 @@ export class TrialSchedule {
     });
     const [oldest = ""] = this.#atBackup.keys();
     if (this.#atBackup.size > MAX_OPERATIONS) this.#atBackup.delete(oldest);
+    return former < 0 && !isRejection;
   }
 
   /** Forgets what the backup has served, because it may be a standby again at the next move. */
