@@ -119,7 +119,7 @@ export class Selection<Request extends OutboundRequest> {
 
   /** Applies the session, and leaves a backend that cannot serve the request any more. Call before each `next`. */
   route(nowMs: number): void {
-    if (this.failures.tried.length > 0) this.#home = this.#findIrreplaceable(nowMs);
+    if (this.failures.tried.length > 0) this.#home = this.#findIrreplaceable();
     else if (this.service.settings.session !== undefined) this.#home = this.#findHome(nowMs);
     if (this.routing !== undefined && this.#home === undefined && !this.isPinned)
       this.service = this.routing.reroute(this.service, this.failures, nowMs);
@@ -206,9 +206,7 @@ export class Selection<Request extends OutboundRequest> {
     let load = this.#pick(service, balancer, nowMs);
     let target = load && this.#targetOf(service, load.endpoint);
     if (load !== undefined && target === undefined) {
-      const fits = ({ endpoint }: EndpointLoad): boolean => this.#fits(service, endpoint);
-      const { random } = this.context;
-      load = balancer.pickWithPort(nowMs, random, this.#keyFor(service), this.failures.tried, fits);
+      load = this.#pickWithPort(service, balancer, nowMs);
       target = load && this.#targetOf(service, load.endpoint);
     }
     return load && target && { service, balancer, load, target };
@@ -241,6 +239,25 @@ export class Selection<Request extends OutboundRequest> {
     return tried.filter(isPreferred).sort(byPriority)[0] ?? load;
   }
 
+  #pickWithPort(
+    service: UpstreamService,
+    balancer: EndpointBalancer,
+    nowMs: number,
+  ): EndpointLoad | undefined {
+    const { request, context, failures } = this;
+    const fits = ({ endpoint }: EndpointLoad): boolean => this.#fits(service, endpoint);
+    const picked = balancer.pickWithPort(
+      nowMs,
+      context.random,
+      this.#keyFor(service),
+      failures.tried,
+      fits,
+    );
+    if (picked === undefined || failures.tried.length > 0) return picked;
+    const trial = pickTrial(service.health, balancer, { request, picked, nowMs });
+    return trial !== undefined && fits(trial) ? trial : picked;
+  }
+
   #keyFor(service: UpstreamService): number {
     return service.isHashing ? this.context.hashOf(this.request, service) : 0;
   }
@@ -252,14 +269,14 @@ export class Selection<Request extends OutboundRequest> {
   }
 
   /** Returns the endpoint whose connect has just timed out, if the alternative is a backup that would reject the request. */
-  #findIrreplaceable(nowMs: number): EndpointLoad | undefined {
+  #findIrreplaceable(): EndpointLoad | undefined {
     const { service, failures } = this;
     const latest = failures.tried.at(-1);
     const balancer = service.choiceOf(this.subset);
     if (latest === undefined || failures.spent.length > 0 || failures.firstFailed) return undefined;
     if (!service.waitsForBusy || balancer.isAtPrimaries || !balancer.ejected.includes(latest))
       return undefined;
-    return service.health.isRejectedByBackup(this.request, nowMs) ? latest : undefined;
+    return service.health.wasRejectedByBackup(this.request) ? latest : undefined;
   }
 
   #findHome(nowMs: number): EndpointLoad | undefined {

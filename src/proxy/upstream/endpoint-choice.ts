@@ -132,10 +132,16 @@ export class EndpointBalancer {
     tried: readonly EndpointLoad[],
   ): EndpointLoad | undefined {
     if (tried.length === 0) return this.#picker.pick(nowMs, random, key);
+    // A retry stays in its priority, even while backups take a share of the first attempts.
+    const priority = Math.max(
+      tried.at(-1)?.endpoint.priority ?? 0,
+      this.candidates[0]?.endpoint.priority ?? 0,
+    );
     for (let draw = 1; draw <= MAX_REDRAWS; draw++) {
       // Vary the key, because a hashing policy always picks the same endpoint for the same key.
       const load = this.#picker.pick(nowMs, random, mix32(key + tried.length * MAX_REDRAWS + draw));
-      if (load === undefined || !tried.includes(load)) return load;
+      if (load === undefined || (load.endpoint.priority <= priority && !tried.includes(load)))
+        return load;
     }
     return (
       pickUntried(this.candidates, tried, random) ??

@@ -95,9 +95,8 @@ function findStuck(
   // Connections and sessions have no reason to leave an equal instance.
   if (traffic === "tcp-pool" || balancing.includes("session")) return undefined;
   // These policies avoid an instance that was slow for more requests than a run has left, with or without ejection.
-  const remembersLatency =
-    /^(adaptive|peak_ewma)/.test(balancing) &&
-    (scenario.condition === "long-polls" || scenario.condition === "slow-reports");
+  const isQuickFailure = ["refuses", "resets", "errors"].includes(scenario.condition);
+  const remembersLatency = /^(adaptive|peak_ewma)/.test(balancing) && !isQuickFailure;
   const expected = lateOf(baseline);
   const countAt = (all: Records, id: string): number =>
     all.filter(({ trip }) => trip.places.at(-1)?.id === id).length;

@@ -7,6 +7,9 @@ export const MOMENT_MS = 1_000;
 
 const LASTING_MOMENTS = 3;
 
+/** This many errors need not last for `PATIENCE_MS`. Fewer may come from a single client that keeps retrying. */
+const MANY_ERRORS = 20;
+
 /** Silence for this long is a failure. Most pauses are shorter, and a hung primary still loses its traffic within 10 s. */
 export const PATIENCE_MS = 8_000;
 
@@ -124,10 +127,9 @@ export class FailureRun {
     const { count, requests, spanMs } = this.#moments;
     if (Math.max(count, requests) < LASTING_MOMENTS) return false;
     if (this.cause !== "errors") return spanMs >= PATIENCE_MS;
+    const isObvious = this.#breaksWhatWorked && this.#errorCount >= MANY_ERRORS;
     const rate = Math.max(this.#usualFailureRate, peerFailureRate);
-    return (
-      (this.#breaksWhatWorked || spanMs >= PATIENCE_MS) && isBeyondChance(this.#errorCount, rate)
-    );
+    return (isObvious || spanMs >= PATIENCE_MS) && isBeyondChance(this.#errorCount, rate);
   }
 
   /** Discards the run's duration, because the instance has shown another sign of life. */

@@ -107,7 +107,11 @@ export class ServiceHealth {
     nowMs: number,
   ): boolean {
     if (!isEjectedForRequests(load))
-      return isDisplaced && load.isUnreachable && this.isRejectedByBackup(request, nowMs);
+      return (
+        isDisplaced &&
+        load.isUnreachable &&
+        this.#trials.isRejected(operationOfRequest(request), nowMs)
+      );
     if (
       this.#trials.isDue(load, isDisplaced, nowMs, this.#doubted.size / this.#service.endpointCount)
     )
@@ -120,8 +124,8 @@ export class ServiceHealth {
     return !this.#evidence.covers(load, kind) || this.#trials.isRejected(kind.operation, nowMs);
   }
 
-  isRejectedByBackup(request: OutboundRequest, nowMs: number): boolean {
-    return this.#trials.isRejected(operationOfRequest(request), nowMs);
+  wasRejectedByBackup(request: OutboundRequest): boolean {
+    return this.#trials.wasRejected(operationOfRequest(request));
   }
 
   /**

@@ -61,14 +61,22 @@ export class TrialSchedule {
    * @param isDisplaced whether the request would otherwise go to a worse place, which suspends the backoff
    * @param ejectedShare the share of the service's endpoints that are ejected
    */
-  isDue({ health }: EndpointLoad, isDisplaced: boolean, nowMs: number, ejectedShare = 1): boolean {
+  isDue(
+    { health, inFlight }: EndpointLoad,
+    isDisplaced: boolean,
+    nowMs: number,
+    ejectedShare = 1,
+  ): boolean {
     const { untilMs, triedAtMs } = health;
     if (untilMs === undefined || untilMs === AT_ONCE) return untilMs === AT_ONCE;
     const waitedMs = nowMs - triedAtMs;
     const lateRequests = isDisplaced
       ? REQUESTS_PER_LATE_TRIAL
       : TURNS_PER_LATE_TRIAL / ejectedShare;
-    if (waitedMs >= LONGEST_EJECTION_MS && this.#requests >= lateRequests) return true;
+    // A request that is still open shows the end of a hang without risking another one.
+    const isWatched = !isDisplaced && health.cause === "silence" && inFlight > 0;
+    if (!isWatched && waitedMs >= LONGEST_EJECTION_MS && this.#requests >= lateRequests)
+      return true;
     const isTime = nowMs >= untilMs || (isDisplaced && waitedMs >= trialBackoffMs(0));
     return isTime && this.#requests >= REQUESTS_PER_TRIAL;
   }
@@ -88,6 +96,11 @@ export class TrialSchedule {
       LONGEST_EJECTION_MS,
     );
     return !results.isTried || nowMs - results.atMs < forMs;
+  }
+
+  /** Like `isRejected`, but without the expiry. */
+  wasRejected(operation: string): boolean {
+    return (this.#atBackup.get(operation)?.credit ?? 0) < 0;
   }
 
   countRequest(): void {
