@@ -315,7 +315,7 @@ export class ProxiedRequest implements AttemptListener {
     const exchange = this.#exchange;
     this.#service = service;
     this.#isRepeatedTrial =
-      selection.isTrial(load, nowMs) && selection.retryAttempts > 0 && isRepeatable(exchange);
+      selection.isTrial(choice, nowMs) && selection.retryAttempts > 0 && isRepeatable(exchange);
     if (this.#isRepeatedTrial && load.health.cause === "silence") {
       const leftMs = Math.min(this.#deadlineAtMs - nowMs, service.settings.requestTimeoutMs);
       this.#attemptEndsAtMs = Math.min(

@@ -114,13 +114,10 @@ export class RequestRouting<Request extends OutboundRequest> implements RoutingQ
       nowMs,
       this.service?.choiceOf(this.decision.backend.subset),
     );
-    if (next === undefined) return false;
+    if (next === undefined || next.decision.backend === this.decision.backend) return false;
     const { rules, rule, backend } = next.decision;
     if (next.service.choiceOf(backend.subset).canServe(failures.tried)) return true;
-    return (
-      backend !== this.decision.backend &&
-      this.#router.canFailOver(backend.service, failoverSubset(rules, rule.split, backend))
-    );
+    return this.#router.canFailOver(backend.service, failoverSubset(rules, rule.split, backend));
   }
 
   /** Whether the request would go to a working backend if all instances of `own` were ejected. */

@@ -162,23 +162,26 @@ export class Selection<Request extends OutboundRequest> {
   }
 
   /** Whether another attempt would find a usable endpoint that it has not tried, in any backend or region. */
-  hasUntried(nowMs: number): boolean {
+  hasUntried(nowMs: number, tried = this.failures.tried): boolean {
     const { service, routing, failures } = this;
     if (this.isPinned) return false;
     const balancer = service.choiceOf(this.subset);
-    if (!service.health.isEnabled) return !balancer.isAvoided(failures.tried);
+    if (!service.health.isEnabled) return !balancer.isAvoided(tried);
     return (
-      balancer.canServe(failures.tried) ||
+      balancer.usable.some((load) => !tried.includes(load) && this.#fits(service, load.endpoint)) ||
       this.failover?.canRetry(service, routing?.decision, failures.down) === true ||
       routing?.hasAlternative(failures, nowMs) === true
     );
   }
 
   /** Whether an attempt tests an ejected endpoint, although the request could have gone elsewhere. */
-  isTrial(load: EndpointLoad, nowMs: number): boolean {
+  isTrial({ load, balancer }: Choice, nowMs: number): boolean {
     if (!isEjectedForRequests(load)) return false;
+    // Weak evidence must not send the repetition to a backup.
+    if (load.health.state === "skipped" && balancer.candidates.includes(load)) return false;
     return (
-      (load !== this.#home || this.service.health.endsSessions(load)) && this.hasUntried(nowMs)
+      (load !== this.#home || this.service.health.endsSessions(load)) &&
+      this.hasUntried(nowMs, [...this.failures.tried, load])
     );
   }
 

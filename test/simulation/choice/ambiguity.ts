@@ -34,6 +34,17 @@ export const AMBIGUOUS_CLASSES: Readonly<Record<string, AmbiguousClass>> = {
         seemsFailed(baseline.filter(({ trip }) => trip.places[0]?.id === id)),
       ),
   },
+  never_answered: {
+    excuses: "missed",
+    applies: (scenario) =>
+      !isTcp(scenario) &&
+      hasBackup(scenario) &&
+      scenario.condition === "hangs" &&
+      scenario.fromMs === 0 &&
+      scenario.affected === scenario.primaries &&
+      !scenario.isNoticed &&
+      scenario.patienceMs > 10_000,
+  },
   tcp_read_only_backup: {
     excuses: "harmed",
     applies: (scenario) =>
