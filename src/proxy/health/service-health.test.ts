@@ -9,6 +9,7 @@ import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { mix32 } from "../../shared/core/hash.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import { UpstreamService } from "../upstream/upstream-service.ts";
+import { ANY_ATTEMPT } from "./core/service-health.ts";
 import { REQUESTS_PER_TRIAL } from "./core/trial-schedule.ts";
 
 const SETTINGS = {
@@ -260,3 +261,21 @@ test("turning ejection off ends all ejections, and prevents new ones", () => {
   service.setEjection(false);
   expect([3_000, 5_000, 7_000, 9_000].map((atMs) => send(60, atMs))).toEqual([60, 60, 60, 60]);
 });
+
+test.each([
+  { silent: 1, ejections: 1 },
+  { silent: 4, ejections: 0 },
+])(
+  "impatient clients of $silent silent endpoints out of 4 cause $ejections ejections",
+  ({ silent, ejections }) => {
+    const { service, begin } = serviceWith(4, []);
+    const unanswered = { ...ANY_ATTEMPT, verdict: "unanswered", cause: "silence" } as const;
+    for (let nowMs = 200; nowMs < 20_000; nowMs += 200) {
+      const load = begin(nowMs - 200);
+      if (firstIds(silent).includes(load.endpoint.id))
+        service.end(load, "cancelled", nowMs - 200, nowMs, nowMs, nowMs, undefined, unanswered);
+      else service.end(load, "success", nowMs - 200, nowMs);
+    }
+    expect(service.stats.ejections).toBe(ejections);
+  },
+);

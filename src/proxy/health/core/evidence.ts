@@ -55,6 +55,18 @@ export class Evidence {
     );
   }
 
+  /** Leaves out the endpoints that are silent themselves. Impatient and waiting clients do not affect their failure rates. */
+  *withoutSilent(loads: readonly EndpointLoad[], nowMs: number): Iterable<EndpointLoad> {
+    for (const load of loads) {
+      const run = this.runOf(load);
+      const isSilent =
+        run?.cause === "silence" &&
+        run.spanMs >= PATIENCE_MS / 2 &&
+        nowMs - run.failedAtMs < PATIENCE_MS;
+      if (!isSilent) yield load;
+    }
+  }
+
   covers(load: EndpointLoad, kind: RequestKind): boolean {
     return (
       this.runOf(load)?.covers(kind) !== false || this.sharedRunOf(load)?.covers(kind) === true

@@ -32,6 +32,7 @@ import { type BackupResult, TrialSchedule } from "./trial-schedule.ts";
 /** Skipping a larger share of the endpoints needs stronger evidence. Source: Envoy, `max_ejection_percent`. */
 const USUAL_SHARE = 0.1;
 
+/** One trial in this many waits for a silent endpoint as long as its client does. */
 const FULL_TRIAL_EVERY = 8;
 
 const PARDONED: HealthEvent = { type: "pardoned" };
@@ -190,7 +191,11 @@ export class ServiceHealth {
     if (this.#failsPriority(load, attempt, nowMs)) return;
     const isStreak = load.failuresInARow >= OUTLIER_FAILURE_STREAK && load.health === SERVING;
     if (this.#endsHarmfulEjections(load, nowMs) || !(isStreak || run.isLasting(0))) return;
-    const others = meanFailureRates(this.#service.usable, nowMs, load);
+    const others = meanFailureRates(
+      this.#evidence.withoutSilent(this.#service.usable, nowMs),
+      nowMs,
+      load,
+    );
     if (others === undefined) return;
     const isLasting = run.isLasting(others.expectedRate) && !this.#isVouchedFor(load, run);
     if (!isLasting && !(isStreak && this.#maySkip(load, others))) return;
