@@ -3,7 +3,7 @@ import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { BackupMoves } from "../upstream/backup-moves.ts";
 
-/** A return stays in the reports this long, so that an operator who arrives later still finds the evidence. */
+/** A return stays in the reports this long, so that operators can still find the evidence later. */
 const KEEP_RETURN_MS = 3_600_000;
 
 /** After this many lines in one window, the log of a flapping service waits for the next window. */

@@ -11,6 +11,9 @@ import type { ServiceSettings } from "./service-settings.ts";
 /** A younger connection is not closed, because it may serve a single request, and end by itself. */
 const GRACE_MS = 1_000;
 
+/** If no trial follows a close within this time, the connection was probably idle, and the next one is closed. */
+const RECONNECT_MS = 2_000;
+
 /** Keeps a log line short when many primaries have failed. */
 const MAX_NAMED = 3;
 
@@ -146,7 +149,7 @@ export class Diversions {
 
   /** Whether to close one connection, so that its client's next connection tests a primary that gets no other trial. */
   #provokesTrial({ ejected }: EndpointBalancer, nowMs: number): boolean {
-    if (nowMs - this.#provokedAtMs < LONGEST_EJECTION_MS) return false;
+    if (nowMs - this.#provokedAtMs < RECONNECT_MS) return false;
     const isUntried = ejected.some(
       (load) => isEjectedForRequests(load) && nowMs - load.health.triedAtMs >= LONGEST_EJECTION_MS,
     );
