@@ -17,17 +17,11 @@ import type { Registry } from "../registry/core/registry.ts";
 import type { Peers } from "../replication/peers.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
 import type { Clock } from "../shared/timing/clock.ts";
+import type { DrainResult } from "./core/drain-result.ts";
 import { drainVerdict } from "./core/drain-verdict.ts";
 import { PeerDrainPoller } from "./drain-polls.ts";
 import { replacedSince } from "./replacements.ts";
 import { StandInConfirmation, type StandIns } from "./stand-ins.ts";
-
-export interface DrainResult {
-  readonly outcome: "safe" | "deadline";
-  readonly pending: readonly PendingAgent[];
-  readonly waitedMs: number;
-  readonly agentCount: number;
-}
 
 /** How often to poll peers and to check timeouts, such as a disconnected agent's 30 s or the settling period. */
 const RECHECK_MS = 250;

@@ -10,7 +10,7 @@ import type { ControlPlane } from "../apps/control-plane/start.ts";
 import { withMeshTlsMark } from "../shared/core/mesh-tls.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
 import type { ClusterTrust } from "../shared/core/trust.ts";
-import type { DrainResult } from "./drain-waits.ts";
+import type { DrainResult } from "./core/drain-result.ts";
 
 let clock: FakeClock;
 let plane: ControlPlane;

@@ -3,7 +3,7 @@ import { aRegisterInput, TestAgent } from "../../test/support/control-plane/cont
 import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import { FakeCluster } from "../../test/support/replication/fake-cluster.ts";
 import type { ControlPlane } from "../apps/control-plane/start.ts";
-import type { DrainResult } from "../drains/drain-waits.ts";
+import type { DrainResult } from "../drains/core/drain-result.ts";
 import type { LeaseResult } from "../registry/core/registry.ts";
 
 let cluster: FakeCluster;

@@ -1,4 +1,4 @@
-import type { DrainResult } from "../../drains/drain-waits.ts";
+import type { DrainResult } from "../../drains/core/drain-result.ts";
 import type {
   DrainResponse,
   InstanceView,

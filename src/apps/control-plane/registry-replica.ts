@@ -1,6 +1,7 @@
 import type { ServiceView } from "../../discovery/core/service-view.ts";
 import type { Discovery } from "../../discovery/discovery.ts";
-import type { DrainResult, DrainWaiter } from "../../drains/drain-waits.ts";
+import type { DrainResult } from "../../drains/core/drain-result.ts";
+import type { DrainWaiter } from "../../drains/drain-waits.ts";
 import type { DrainRecorder } from "../../drains/operator-drains.ts";
 import type { AttachSessions, OpenAttachSession } from "../../registry/attach-sessions.ts";
 import type { AttachSink } from "../../registry/attach-sink.ts";

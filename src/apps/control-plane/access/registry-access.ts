@@ -8,7 +8,7 @@ import { ChangeLog } from "../../../discovery/change-log.ts";
 import { ServiceLongPolls } from "../../../discovery/change-waits.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
-import type { DrainResult } from "../../../drains/drain-waits.ts";
+import type { DrainResult } from "../../../drains/core/drain-result.ts";
 import { leaseOf } from "../../../registry/attach-sessions.ts";
 import type { AttachSink } from "../../../registry/attach-sink.ts";
 import type { RegisterInput } from "../../../registry/core/admission.ts";

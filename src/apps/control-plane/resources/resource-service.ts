@@ -1,5 +1,5 @@
 import type { PolicyChangeInput } from "../../../api/policy-service.ts";
-import type { DrainResult } from "../../../drains/drain-waits.ts";
+import type { DrainResult } from "../../../drains/core/drain-result.ts";
 import type { Page, PageRequest } from "../../../registry/page.ts";
 import type { ResourceName } from "../../../shared/core/resource.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";

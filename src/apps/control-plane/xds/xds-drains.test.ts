@@ -10,7 +10,7 @@ import {
 } from "../../../../test/support/control-plane/xds-client.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
-import type { DrainResult } from "../../../drains/drain-waits.ts";
+import type { DrainResult } from "../../../drains/core/drain-result.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import type { ControlPlane } from "../start.ts";
 

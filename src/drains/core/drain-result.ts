@@ -1,0 +1,8 @@
+import type { PendingAgent } from "../../discovery/core/drain-state/drain-barrier.ts";
+
+export interface DrainResult {
+  readonly outcome: "safe" | "deadline";
+  readonly pending: readonly PendingAgent[];
+  readonly waitedMs: number;
+  readonly agentCount: number;
+}
