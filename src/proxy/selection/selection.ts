@@ -166,9 +166,11 @@ export class Selection<Request extends OutboundRequest> {
     const { service, routing, failures } = this;
     if (this.isPinned) return false;
     const balancer = service.choiceOf(this.subset);
-    if (!service.health.isEnabled) return !balancer.isAvoided(tried);
+    const isUntried = (load: EndpointLoad): boolean =>
+      !tried.includes(load) && this.#fits(service, load.endpoint);
+    if (!service.health.isEnabled) return balancer.candidates.some(isUntried);
     return (
-      balancer.usable.some((load) => !tried.includes(load) && this.#fits(service, load.endpoint)) ||
+      balancer.usable.some(isUntried) ||
       this.failover?.canRetry(service, routing?.decision, failures.down) === true ||
       routing?.hasAlternative(failures, nowMs) === true
     );

@@ -118,7 +118,11 @@ export class EndpointBalancer {
     hasPort: (load: EndpointLoad) => boolean,
   ): EndpointLoad | undefined {
     const fitting = this.candidates.filter(hasPort);
-    if (fitting.length < 2) return fitting[0] ?? this.ejected.find(hasPort);
+    if (fitting.length === 1) return fitting[0];
+    if (fitting.length === 0) {
+      const ejected = this.ejected.filter(hasPort);
+      return pickUntried(ejected, tried, random) ?? ejected[0];
+    }
     const portless = this.candidates.filter((load) => !hasPort(load));
     const load = this.pick(nowMs, random, key, [...tried, ...portless]);
     return load && hasPort(load) ? load : fitting[0];

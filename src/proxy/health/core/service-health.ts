@@ -280,10 +280,9 @@ export class ServiceHealth {
     if (isScheduled || load.health.state === "unproven")
       this.#apply([load], { type: "trial-began", maxBackoffMs }, nowMs);
     if (!isTrial) return void this.#trials.countRequest();
-    const kind = kindOf(request, settings);
-    this.#trials.trialBegan(kind.operation, isScheduled, isRepeatable(request), nowMs);
+    this.#trials.trialBegan(isScheduled, isRepeatable(request), nowMs);
     // A hung endpoint takes a long time to fail this request, and similar requests must not follow it meanwhile.
-    if (load.health.cause === "silence") this.#evidence.include(load, kind);
+    if (load.health.cause === "silence") this.#evidence.include(load, kindOf(request, settings));
   }
 
   #recovers(load: EndpointLoad, beganAtMs: number, nowMs: number): boolean {

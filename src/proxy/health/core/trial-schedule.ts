@@ -47,14 +47,14 @@ interface BackupResults {
   /** The rejections that are still put down to chance. A backup earns this credit with a success. */
   readonly credit: number;
   readonly atMs: number;
-  /** Whether the operation has gone to an ejected endpoint since this result. */
-  isTried: boolean;
 }
 
 /** Decides when a request may test an ejected endpoint of one service. */
 export class TrialSchedule {
   #requests = REQUESTS_PER_TRIAL;
   #readAtMs = Number.NEGATIVE_INFINITY;
+  /** Whether a backup has rejected a request since the last trial. */
+  #owesTrial = false;
   readonly #atBackup = new Map<string, BackupResults>();
 
   /**
@@ -95,7 +95,7 @@ export class TrialSchedule {
       MOMENT_MS * REJECTION_GROWTH ** (-results.credit - 1),
       LONGEST_EJECTION_MS,
     );
-    return !results.isTried || nowMs - results.atMs < forMs;
+    return this.#owesTrial || nowMs - results.atMs < forMs;
   }
 
   /** Like `isRejected`, but without the expiry. */
@@ -107,11 +107,10 @@ export class TrialSchedule {
     this.#requests += 1;
   }
 
-  trialBegan(operation: string, isScheduled: boolean, isRead: boolean, nowMs: number): void {
+  trialBegan(isScheduled: boolean, isRead: boolean, nowMs: number): void {
     if (isScheduled) this.#requests = 0;
     if (isRead) this.#readAtMs = nowMs;
-    const results = this.#atBackup.get(operation);
-    if (results !== undefined) results.isTried = true;
+    this.#owesTrial = false;
   }
 
   /** @returns whether the backup has served an operation that it used to reject */
@@ -126,12 +125,12 @@ export class TrialSchedule {
     // Concurrent requests are one observation.
     if (isRejection && former < 0 && nowMs - atMs < MOMENT_MS) return false;
     const credit = isRejection ? former - 1 : OUTLIER_FAILURE_STREAK - 1;
+    this.#owesTrial ||= credit < 0;
     this.#atBackup.delete(operation);
     this.#atBackup.set(operation, {
       hasServed: hasServed || !isRejection,
       credit,
       atMs: nowMs,
-      isTried: false,
     });
     const [oldest = ""] = this.#atBackup.keys();
     if (this.#atBackup.size > MAX_OPERATIONS) this.#atBackup.delete(oldest);
