@@ -2,7 +2,7 @@ import { type CloseReason, type ConnectionCounts, NO_CONNECTIONS } from "./conne
 import type { MeteredConnection } from "./connection-meter.ts";
 
 interface EstablishedCounts {
-  /** The number of open connections. */
+  /** The number of open connections, without those that a client has closed and a frozen instance keeps half open. */
   readonly count: number;
   /** The bytes that the instance has sent, also on connections that have closed. */
   readonly repliedBytes: number;
@@ -43,7 +43,7 @@ export class ConnectionTracker {
   established(): EstablishedCounts {
     const open = [...this.#open].filter(isEstablished);
     return {
-      count: open.length,
+      count: open.filter(({ closeEvent }) => closeEvent === undefined).length,
       repliedBytes: open.reduce((sum, one) => sum + one.receivedBytes, this.#closedRepliedBytes),
       hasUnanswered: this.#wasLastUnanswered || open.some(({ awaitsReply }) => awaitsReply),
     };

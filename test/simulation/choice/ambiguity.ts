@@ -22,7 +22,9 @@ export const AMBIGUOUS_CLASSES: Readonly<Record<string, AmbiguousClass>> = {
     excuses: "harmed",
     applies: (scenario) =>
       hasBackup(scenario) &&
-      (scenario.condition === "pause" || scenario.condition === "full-backlog") &&
+      (scenario.condition === "pause" ||
+        scenario.condition === "full-backlog" ||
+        waitsOutHang(scenario)) &&
       scenario.untilMs - scenario.fromMs > LASTING_MS,
   },
   only_broken_requests: {
@@ -69,6 +71,19 @@ export const AMBIGUOUS_CLASSES: Readonly<Record<string, AmbiguousClass>> = {
       scenario.affected === scenario.primaries,
   },
 };
+
+/** A hang that ends is a long pause for the writes that are still waiting, and that the backup would have rejected. */
+function waitsOutHang({
+  condition,
+  patienceMs,
+  readOnlyStatus,
+  writeShare,
+  affected,
+  primaries,
+}: Scenario): boolean {
+  const losesWrites = readOnlyStatus !== 0 && writeShare > 0 && affected === primaries;
+  return condition === "hangs" && losesWrites && patienceMs > LASTING_MS;
+}
 
 function isUnnoticedOverTcp(scenario: Scenario): boolean {
   const hasAlternative = hasBackup(scenario) || scenario.affected < scenario.primaries;

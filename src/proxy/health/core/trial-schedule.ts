@@ -51,7 +51,9 @@ interface BackupResults {
 
 /** Decides when a request may test an ejected endpoint of one service. */
 export class TrialSchedule {
-  #requests = REQUESTS_PER_TRIAL;
+  #requests = 0;
+  /** Whether the next trial need not wait for other requests. */
+  #isWaived = true;
   #readAtMs = Number.NEGATIVE_INFINITY;
   /** Whether a backup has rejected a request since the last trial. */
   #owesTrial = false;
@@ -78,7 +80,7 @@ export class TrialSchedule {
     if (!isWatched && waitedMs >= LONGEST_EJECTION_MS && this.#requests >= lateRequests)
       return true;
     const isTime = nowMs >= untilMs || (isDisplaced && waitedMs >= trialBackoffMs(0));
-    return isTime && this.#requests >= REQUESTS_PER_TRIAL;
+    return isTime && (this.#requests >= REQUESTS_PER_TRIAL || (this.#isWaived && !isWatched));
   }
 
   /** Whether a read may be a trial. An error then costs little, because the read is repeated elsewhere. */
@@ -108,7 +110,10 @@ export class TrialSchedule {
   }
 
   trialBegan(isScheduled: boolean, isRead: boolean, nowMs: number): void {
-    if (isScheduled) this.#requests = 0;
+    if (isScheduled) {
+      this.#requests = 0;
+      this.#isWaived = false;
+    }
     if (isRead) this.#readAtMs = nowMs;
     this.#owesTrial = false;
   }
@@ -146,6 +151,6 @@ export class TrialSchedule {
 
   /** Spares the next trial the wait for other requests. */
   waiveWait(): void {
-    this.#requests = REQUESTS_PER_TRIAL;
+    this.#isWaived = true;
   }
 }
