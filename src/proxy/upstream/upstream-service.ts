@@ -261,6 +261,7 @@ export class UpstreamService {
   limitsFor(load: EndpointLoad, choice = this.#whole, isRepeated = false): AttemptLimits {
     const hasEqual =
       choice.candidates.length > 1 ||
+      (load.health.state === "skipped" && choice.candidates[0] !== load) ||
       (choice.ejected.length > 0 &&
         choice.ejected.some((other) => other !== load && other.health.state === "skipped"));
     const isOnly = !hasEqual || isRepeated || this.#settings.retryAttempts === 0;

@@ -28,6 +28,8 @@ interface Wait {
 class PriorityEvidence {
   run: FailureRun | undefined;
   servedOperation: string | undefined;
+  /** The different operation that succeeded before that one, which may be rare. */
+  servedEarlier: string | undefined;
   sampledAtMs = Number.NEGATIVE_INFINITY;
 }
 
@@ -67,6 +69,11 @@ export class Evidence {
     }
   }
 
+  isBroad(load: EndpointLoad): boolean {
+    const { run, servedEarlier } = this.#priorityOf(load);
+    return [this.runOf(load), run].some((one) => one?.isBroad(servedEarlier));
+  }
+
   covers(load: EndpointLoad, kind: RequestKind): boolean {
     return (
       this.runOf(load)?.covers(kind) !== false || this.sharedRunOf(load)?.covers(kind) === true
@@ -103,7 +110,9 @@ export class Evidence {
     if (atMs - beganAtMs >= PATIENCE_MS) this.#noteSlow(operationOfRequest(request), atMs);
     else if (atMs - priority.sampledAtMs >= SAMPLE_MS) {
       priority.sampledAtMs = atMs;
-      priority.servedOperation = operationOfRequest(request);
+      const operation = operationOfRequest(request);
+      if (operation !== priority.servedOperation) priority.servedEarlier = priority.servedOperation;
+      priority.servedOperation = operation;
     }
   }
 

@@ -78,8 +78,9 @@ export class FailureRun {
     return served === undefined || this.#hasOperation(served);
   }
 
-  /** Whether the run is more than one broken page. */
-  get isBroad(): boolean {
+  /** Whether the run is more than one broken page. @param servedEarlier another operation that used to work */
+  isBroad(servedEarlier: string | undefined): boolean {
+    if (servedEarlier !== undefined && this.#hasOperation(servedEarlier)) return true;
     return this.#breaksWhatWorked || this.#operations.size >= SEVERAL_OPERATIONS;
   }
 

@@ -140,9 +140,7 @@ export class ServiceHealth {
 
   /** Whether sticky sessions may leave the endpoint. Their state is then lost, so a broken page does not suffice. */
   endsSessions(load: EndpointLoad): boolean {
-    if (load.health.state !== "failed") return false;
-    const runs = [this.#evidence.runOf(load), this.#evidence.sharedRunOf(load)];
-    return runs.some((run) => run?.isBroad);
+    return load.health.state === "failed" && this.#evidence.isBroad(load);
   }
 
   /** Call before the attempt counts as in flight. */
