@@ -35,6 +35,8 @@ interface Slot {
   readonly content: Endpoint | undefined;
   /** Whether an unsettled server omits the endpoint or lists an older state. It is kept until a settled update. */
   isHeld: boolean;
+  /** The highest operator revision seen for the process of `content`, also in updates that were ignored as outdated. */
+  readonly seenRevision: number;
 }
 
 /**
@@ -183,11 +185,12 @@ export class EndpointSet {
     const isHeld = newer !== endpoint;
     const isKept = newer === undefined || (isHeld && newer === former?.content);
     const content = isKept ? former?.content : this.#contentOf(newer, former?.content, effects);
-    this.#slots.set(endpoint.id, { listed: endpoint, content, isHeld });
+    const seenRevision = highestRevision(content, endpoint, former);
+    this.#slots.set(endpoint.id, { listed: endpoint, content, isHeld, seenRevision });
     if (isHeld) this.#heldCount++;
     this.#digest = digestAdd(this.#digest, endpoint.hash);
     const isOutdated = isKept && content?.registrationId === endpoint.registrationId;
-    // A repeated drain raises the revision even if its content is old, and must not count as news after a removal.
+    // A repeated drain raises the revision even if its content is old.
     const repeatsDrain = endpoint.state === "draining" && content?.state === "draining";
     if (content !== endpoint && (!isOutdated || repeatsDrain)) this.#retired.saw(endpoint);
     // Report every draining endpoint, even an unused one, because the server waits for its in-flight count.
@@ -249,7 +252,7 @@ export class EndpointSet {
     // The process has registered again at another replica since this lease expired.
     if (slot && !settled && isOlderContent(removal.contentVersion, known?.contentVersion))
       return void this.#unlist(removal.id, slot);
-    this.#retired.removed(removal, slot?.content);
+    this.#retired.removed(removal, slot?.content, slot?.seenRevision);
     if (slot === undefined) return;
     const { listed, content } = slot;
     if (content?.registrationId !== removal.registrationId) {
@@ -329,6 +332,18 @@ interface Effects {
 
 function newEffects(): Effects {
   return { changed: false, urgent: false, rejected: [], draining: [], evicted: [] };
+}
+
+function highestRevision(
+  content: Endpoint | undefined,
+  offered: Endpoint,
+  former: Slot | undefined,
+): number {
+  const id = content?.registrationId;
+  return Math.max(
+    offered.registrationId === id ? offered.operatorRevision : 0,
+    former !== undefined && former.content?.registrationId === id ? former.seenRevision : 0,
+  );
 }
 
 function noteDraining(content: Endpoint | undefined, { draining }: Effects): void {

@@ -79,15 +79,19 @@ export class RetiredRegistrations {
     if (this.judge(endpoint) === "allowed") this.accepted(endpoint);
   }
 
-  /** Records a removal. @param held the agent's endpoint for that id; without one, no revision can undo the removal */
-  removed(removal: EndpointRemoval, held: Endpoint | undefined): void {
+  /**
+   * Records a removal.
+   * @param held the agent's endpoint for that id; without one, no revision can undo the removal
+   * @param seenRevision a revision of `held` that arrived before the removal, and therefore cannot undo it
+   */
+  removed(removal: EndpointRemoval, held: Endpoint | undefined, seenRevision = 0): void {
     if (removal.reason === "expired") return void this.left(removal);
     if (removal.registrationId === "") return;
     const isSame = held !== undefined && held.registrationId === removal.registrationId;
     // Never lower the revision, because a server that lost its disk restarts revisions at 0.
     const former = this.#retired.get(registrationKey(removal))?.operatorRevision ?? 0;
     const operatorRevision = isSame
-      ? Math.max(held.operatorRevision, former)
+      ? Math.max(held.operatorRevision, seenRevision, former)
       : Number.MAX_SAFE_INTEGER;
     this.#remember(this.#retired, registrationKey(removal), { kind: "gone", operatorRevision });
   }
