@@ -44,7 +44,7 @@ x-nats: &nats
   healthcheck:
     # Passes while the server follows a JetStream leader. The unqualified /healthz also fails for a
     # leftover consumer that no client uses: docs/tasks/nats.md.
-    test: ["CMD", "wget", "-q", "-O", "/dev/null", "http://127.0.0.1:8222/healthz?js-meta-only=true"]
+    test: ["CMD", "wget", "-q", "-Y", "off", "-O", "/dev/null", "http://127.0.0.1:8222/healthz?js-meta-only=true"]
     interval: 2s
     # Outlasts several elections of 4 to 9 s, because `up` aborts as soon as a dependency is unhealthy.
     retries: 15
@@ -77,7 +77,7 @@ x-nginx: &nginx
   volumes: ["./packaging/compose/nginx.conf:/etc/nginx/weir.conf:ro"]
   tmpfs: [/tmp]
   healthcheck:
-    test: ["CMD", "wget", "-q", "-O", "/dev/null", "http://127.0.0.1:8080/"]
+    test: ["CMD", "wget", "-q", "-Y", "off", "-O", "/dev/null", "http://127.0.0.1:8080/"]
     interval: 2s
     start_period: 60s
 

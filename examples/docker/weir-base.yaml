@@ -14,12 +14,19 @@ services:
     command: agent --docker 10.87.0.0/16 --close-timeout 3s
     user: root
     cap_add: [NET_ADMIN]
+    # Lets the agent recognise and signal containers while Docker's API is down.
+    pid: host
+    environment: { DOCKER_HOST: "unix:///host${DOCKER_SOCKET:-/run/docker.sock}" }
     healthcheck:
-      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:15000/ready"]
-    volumes: ["${DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock", "agent:/var/lib/weir"]
+      test: [CMD, wget, -q, -Y, "off", -O, /dev/null, "http://127.0.0.1:15000/ready"]
+    # The folders are mounted, because the host replaces the socket and resolv.conf with new files.
+    volumes:
+      - "${DOCKER_SOCKET:-/run/docker.sock}/..:/host${DOCKER_SOCKET:-/run/docker.sock}/..:ro"
+      - /etc:/host/etc:ro
+      - agent:/var/lib/weir
   gateway:
     extends: weir
     command: gateway --route edge --http 0.0.0.0:8000 --admin 127.0.0.1:15100
     healthcheck:
-      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:15100/healthz"]
+      test: [CMD, wget, -q, -Y, "off", -O, /dev/null, "http://127.0.0.1:15100/healthz"]
     volumes: ["gateway:/var/lib/weir"]

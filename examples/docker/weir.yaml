@@ -10,7 +10,7 @@ services:
       args: [NODE_IMAGE]
     command: server
     healthcheck:
-      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:7401/healthz"]
+      test: [CMD, wget, -q, -Y, "off", -O, /dev/null, "http://127.0.0.1:7401/healthz"]
     volumes: ["server:/var/lib/weir"]
   agent:
     extends: { file: weir-base.yaml, service: agent }

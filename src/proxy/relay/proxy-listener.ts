@@ -147,10 +147,21 @@ export class ProxyListener {
   }
 
   /** An alternative to `listenFor` that serves a connection to `host`, which a port shared by several proxies has accepted. */
-  adopt(socket: Socket, host: string, refused: (why: string) => void): void {
+  adopt(
+    socket: Socket,
+    host: string,
+    refused: (why: string) => void,
+    handler = this.#context.handler,
+  ): void {
     if (socket.destroyed) return;
     this.#track(socket);
-    this.#openTunnel(socket, host, undefined, refused);
+    this.#openTunnel(
+      socket,
+      host,
+      undefined,
+      refused,
+      Object.assign(Object.create(this.#context), { handler }),
+    );
   }
 
   /**
@@ -230,13 +241,14 @@ export class ProxyListener {
     host: string,
     bytes?: Buffer,
     refused?: TunnelOptions["refused"],
+    outer: RelayContext = this.#context,
   ): void {
     const speakHttp = () => {
-      const context = this.#contextVia(host);
+      const context = this.#contextVia(host, outer);
       this.#tunnels.set(socket, { host, context });
       this.#relays.set(socket, new Http1ClientConnection(context, socket));
     };
-    const tunnel = new TunnelConnection(this.#context, socket, { host, speakHttp, refused }, bytes);
+    const tunnel = new TunnelConnection(outer, socket, { host, speakHttp, refused }, bytes);
     this.#relays.set(socket, tunnel);
   }
 
@@ -244,8 +256,7 @@ export class ProxyListener {
    * Creates the context for requests inside a tunnel, whose token was checked at the CONNECT. The result inherits from
    * the listener's context, so it sees `isStopping` change.
    */
-  #contextVia(host: string): RelayContext {
-    const { handler } = this.#context;
+  #contextVia(host: string, { handler }: RelayContext): RelayContext {
     const own: Pick<RelayContext, "tokens" | "handler" | "speakHttp2"> = {
       tokens: undefined,
       handler: {

@@ -7,6 +7,7 @@ import {
   type RouteTable,
   type ServiceMatch,
 } from "../../routing/core/match.ts";
+import type { CallDestination } from "../../routing/core/port-choice.ts";
 import type { NamedService } from "../../routing/core/upstream.ts";
 import type { Protocol } from "../../shared/core/instance.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
@@ -178,6 +179,24 @@ export class OutboundRequestHandler
       else void isService.then((isSo) => this.#leave(exchange, isSo));
     } else if (traffic === "tcp") this.#route(exchange, matchHost(routes, host));
     else this.#route(exchange, matchRoute(routes, host, path));
+  }
+
+  /** Returns the handler for one connection to the mesh name `host`. @param limits is called for each request */
+  forConnection(host: string, limits: () => CallDestination): ExchangeHandler {
+    return {
+      handle: (exchange) => {
+        this.#inFlight += 1;
+        const route = matchHost(
+          this.#routes,
+          host,
+          exchange.traffic === "tcp" ? "" : exchange.path,
+        );
+        const destination = { ...route?.destination, ...limits() };
+        this.#route(exchange, route && { ...route, destination }, true);
+      },
+      rejected: (request) => this.rejected(request),
+      protocolOf: (_, fallback) => this.protocolOf(host, fallback),
+    };
   }
 
   rejected(request: RejectedRequest): void {

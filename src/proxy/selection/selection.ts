@@ -1,5 +1,5 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import type { LabelSubset } from "../../routing/core/label-subset.ts";
+import { isInSubset, type LabelSubset, narrowSubset } from "../../routing/core/label-subset.ts";
 import { type CallDestination, portNameFor } from "../../routing/core/port-choice.ts";
 import { pinnedPoolKey } from "../../routing/core/same-place.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
@@ -111,7 +111,11 @@ export class Selection<Request extends OutboundRequest> {
   }
 
   get subset(): LabelSubset | undefined {
-    return this.routing === undefined ? this.#scope?.subset : this.routing.decision.backend.subset;
+    const scope = this.#scope;
+    const subset =
+      this.routing === undefined ? scope?.subset : this.routing.decision.backend.subset;
+    const limit = scope?.destination?.subsetOf?.(this.service.key);
+    return limit === undefined ? subset : narrowSubset(subset, limit);
   }
 
   get retryAttempts(): number {
@@ -280,7 +284,9 @@ export class Selection<Request extends OutboundRequest> {
   #sessionAt(service: UpstreamService): EndpointLoad | undefined {
     const { session } = service.settings;
     if (session === undefined) return undefined;
-    return this.context.sessions?.endpointOf(this.request, service, session);
+    const home = this.context.sessions?.endpointOf(this.request, service, session);
+    const limit = this.#scope?.destination?.subsetOf?.(service.key);
+    return home && isInSubset(home.endpoint.metadata, limit) ? home : undefined;
   }
 
   /** Returns the endpoint whose connect has just timed out, if the alternative is a backup that would reject the request. */

@@ -85,6 +85,8 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
   readonly #entries = new Map<ServiceKey, ServiceEntry>();
   /** The same entries by namespace and name, so that a request does not have to build and hash a key. */
   readonly #byName = new Map<string, Map<string, ServiceEntry>>();
+  /** Called when requests begin to wait for a service. */
+  onWaiting: (() => void) | undefined;
   /** The queues that hold requests. A change of any service wakes them, because it may be a fallback or a target. */
   readonly #occupied = new Set<WaitingRequests>();
   readonly #followers = new Map<ServiceKey, Set<() => void>>();
@@ -380,7 +382,10 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
       longConnections?.review(upstream);
       this.wakeWaiting();
     };
-    upstream.waiting.onOccupied = () => this.#occupied.add(upstream.waiting);
+    upstream.waiting.onOccupied = () => {
+      this.#occupied.add(upstream.waiting);
+      this.onWaiting?.();
+    };
     const entry: ServiceEntry = {
       key,
       upstream,

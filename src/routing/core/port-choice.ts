@@ -1,5 +1,7 @@
 import { APP_PORTS_LABEL } from "../../shared/core/agent-labels.ts";
 import type { Instance, Port, Protocol } from "../../shared/core/instance.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import type { LabelSubset } from "./label-subset.ts";
 
 export type TrafficKind = "http" | "grpc" | "tcp";
 
@@ -44,6 +46,8 @@ export interface CallDestination {
   readonly targetPort?: string | undefined;
   /** The id of the only instance that may be used. */
   readonly instance?: string | undefined;
+  /** Returns the instances of a service that the caller may use, whatever a Route selects. Default: all. */
+  readonly subsetOf?: (service: ServiceKey) => LabelSubset | undefined;
 }
 
 type PortsOf = Pick<Instance, "ports" | "metadata">;

@@ -221,9 +221,9 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
 
     last.play("announceStop");
     await waitUntil(() => expect([...slow.signals, ...last.signals]).toEqual([SIGTERM, SIGTERM]));
-    last.play("exit");
-    const held = call(web);
+    for (const one of [slow, quick, last]) one.play("exit");
     await lists();
+    const held = call(web);
     last.play("start", "healthy");
     expect(await held).toBe(`200 last ${AS_WEB}`);
   });

@@ -37,6 +37,7 @@ export async function aDockerHost(nameServers: () => readonly string[] = () => [
   let rules = "";
   const networkTool = vi.fn<NetworkTool>(async (_, [verb], script) => {
     rules = verb === "delete" ? "" : (script ?? rules);
+    return "";
   });
   const startAgent = async (changes: Partial<typeof flags> = {}) => {
     const agent = await runDockerAgent(config("", changes), "test", { networkTool, nameServers });

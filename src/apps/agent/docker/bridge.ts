@@ -1,8 +1,4 @@
-import { Resolver } from "node:dns";
-import type { Socket } from "node:net";
-import { resetSocket } from "../../../proxy/connections/reset-socket.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
-import type { ServiceKey } from "../../../shared/core/names.ts";
 import { listenForDns } from "../../../shared/dns/dns-listener.ts";
 import { errorCodeAndMessage } from "../../../shared/network/error-text.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
@@ -10,9 +6,13 @@ import { repeatTogether } from "../../../shared/timing/repeat.ts";
 import type { ApplicationProxy } from "../application/open-application.ts";
 import { ServicePortManager } from "../application/service-ports.ts";
 import type { CacheDirectory } from "../runtime/io/state-directory.ts";
+import { ContainerAddresses } from "./container-addresses.ts";
+import { ContainerCalls } from "./container-calls.ts";
 import { ContainerDns } from "./container-dns.ts";
+import { ContainerNames } from "./container-names.ts";
 import type { Containers } from "./containers.ts";
 import { DNS_PORT } from "./core/bridge-rules.ts";
+import { readHostNameServers } from "./io/host-name-servers.ts";
 import { HostNetwork, type NetworkTool, runNetworkTool } from "./io/host-network.ts";
 import { openAddressFile } from "./io/state-files.ts";
 import type { ContainerDependencies } from "./managed-container.ts";
@@ -20,6 +20,9 @@ import { ServiceAddresses } from "./service-addresses.ts";
 
 /** The interval at which the network, the route and the rules are verified. */
 const CHECK_MS = 10_000;
+
+/** This check is rarer, because it starts a process. */
+const FIREWALL_CHECK_MS = 30_000;
 
 export interface BridgeOptions {
   /** Default: runs the host's `ip` and `nft`. */
@@ -47,19 +50,16 @@ export async function openBridge(
   cleanup: CleanupStack,
 ): Promise<() => string | undefined> {
   const { clock, log, engine, containers, host, cache } = deps;
-  const { networkTool = runNetworkTool } = options;
-  // Only a new resolver reads resolv.conf again, which DHCP or a VPN may have changed.
-  const readNameServers = (): readonly string[] =>
-    options.nameServers?.() ?? new Resolver().getServers();
+  const { networkTool = runNetworkTool, nameServers: readNameServers = readHostNameServers } =
+    options;
   let nameServers = readNameServers();
   const subnet = deps.config().docker;
+  const calls = new ContainerCalls(deps);
+  const names = new ContainerNames(deps, () => addresses);
   const dns = new ContainerDns({
     subnet,
     nameServers: () => nameServers,
-    serviceAt: (address) => identifyCaller(deps, address),
-    addressOf: (service) => addresses.resolve(service),
-    isCurrent: (service) => addresses.isCurrent(service),
-    containerAt: (address) => containers.containerAt(address),
+    resolve: async (name, source) => names.resolve(name, await calls.identify(source)),
   });
   // The DNS port opens first, so that a second agent on the host fails before it changes the first agent's rules.
   await cleanup.open(
@@ -84,19 +84,39 @@ export async function openBridge(
     ),
     file: openAddressFile(cache, subnet.cidr, log),
     localPortsOf: (service) => containers.portsOf(service),
-    accept: (socket, called, refused) => void serveCall(deps, socket, called, refused),
+    accept: (socket, called, refused) => void calls.serve(socket, called, refused),
   });
   cleanup.defer(() => addresses.stop());
   await addresses.review();
+  const ownAddresses = new ContainerAddresses({
+    gateway: subnet.gateway,
+    log,
+    network,
+    holders: () => containers.history.all,
+    accept: (socket, called, refused) => void calls.serve(socket, called, refused),
+  });
+  cleanup.defer(() => ownAddresses.stop());
+  containers.observe(() => void ownAddresses.review());
 
   // The checks are independent, so that the rules are restored even while Docker hangs.
   const networkProblem = keepChecking(deps, cleanup, () => engine.ensureNetwork(subnet));
   const rulesProblem = keepChecking(deps, cleanup, async () => {
     nameServers = readNameServers();
     await network.ensure();
-    await addresses.review();
+    await Promise.all([addresses.review(), ownAddresses.review()]);
   });
-  return () => rulesProblem() ?? networkProblem() ?? addresses.problem;
+  const firewallProblem = keepChecking(
+    deps,
+    cleanup,
+    () => network.checkFirewall(),
+    FIREWALL_CHECK_MS,
+  );
+  return () =>
+    rulesProblem() ??
+    networkProblem() ??
+    firewallProblem() ??
+    addresses.problem ??
+    ownAddresses.problem;
 }
 
 /** Repeats a check, one run at a time. @returns a function that returns the failure of the last run */
@@ -104,6 +124,7 @@ function keepChecking(
   { clock, log }: BridgeDependencies,
   cleanup: CleanupStack,
   check: () => Promise<void>,
+  intervalMs = CHECK_MS,
 ): () => string | undefined {
   let problem: string | undefined;
   let [isChecking, isClosed] = [false, false];
@@ -114,38 +135,11 @@ function keepChecking(
     if (found !== undefined && found !== problem && !isClosed) log.error({}, found);
     [problem, isChecking] = [found, false];
   };
-  cleanup.defer(repeatTogether(clock, CHECK_MS, () => void run()));
+  cleanup.defer(repeatTogether(clock, intervalMs, () => void run()));
   cleanup.defer(() => {
     isClosed = true;
   });
   return () => problem;
-}
-
-async function identifyCaller(
-  { clock, containers, containersRead }: BridgeDependencies,
-  address: string,
-): Promise<ServiceKey | undefined> {
-  const calledAtMs = clock.wallMs();
-  await containersRead;
-  return containers.serviceAt(address, calledAtMs);
-}
-
-/** Hands a connection to the proxy of the calling container's service, which gives the call its identity. */
-async function serveCall(
-  deps: BridgeDependencies,
-  socket: Socket,
-  called: string,
-  refused: (why: string) => void,
-): Promise<void> {
-  const source = socket.remoteAddress ?? "";
-  const service = await identifyCaller(deps, source);
-  const proxy =
-    service === undefined
-      ? `no container with valid Weir labels has the address ${source}`
-      : await deps.proxies.open(service).catch(errorMessage);
-  if (typeof proxy !== "string") return proxy.serve(socket, called, refused);
-  refused(proxy);
-  resetSocket(socket);
 }
 
 function explainBindFailure(error: Error): never {

@@ -3,6 +3,7 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import type { Container } from "./core/container.ts";
 import { mayBeReplaced, servicesBetween } from "./core/deploy-group.ts";
+import { separateProjects } from "./core/projects.ts";
 import { DeployPause } from "./deploy-pause.ts";
 import type { ContainerDependencies, ManagedContainer } from "./managed-container.ts";
 
@@ -30,10 +31,14 @@ export class ComposeDeploys {
   readonly #containers: ReadonlyMap<string, ManagedContainer>;
   /** By project. */
   readonly #pauses = new Map<string, DeployPause>();
+  readonly #stopping = new AbortController();
+  readonly agentStopping: AbortSignal = this.#stopping.signal;
 
   constructor(deps: ContainerDependencies, containers: ReadonlyMap<string, ManagedContainer>) {
     this.#deps = deps;
     this.#containers = containers;
+    // The check is deferred, because the request is still entering its queue.
+    deps.proxies.onWaiting = () => queueMicrotask(() => this.#breakDeadlocks());
   }
 
   /** Keeps a stopping container in service until no caller that the same deploy may replace needs it any more. */
@@ -61,13 +66,27 @@ export class ComposeDeploys {
       startMs + WAITING_SHARE.slowRequests * Math.min(drainMs, config().drainDeadline),
     );
 
-    const group = this.#groupAtRisk(called);
-    if (group.length === 0 || !called.awaitsStopSignal || !this.#hasReplacement(called)) return;
-    this.#pause(project, group);
+    const group = called.awaitsStopSignal ? this.pauseCallers(called) : [];
+    if (group.length === 0) return;
     await waitWhile(
       () => this.#pauses.get(project)?.checkPropagated() === false || group.some(owesResponse),
       clock.nowMs() + MAX_SETTLING_MS,
     );
+  }
+
+  /** Pauses the containers that need `called`, if a deploy is stopping it. @returns those containers */
+  pauseCallers(called: ManagedContainer): ManagedContainer[] {
+    const { project } = called.container;
+    const isDeploy = this.#hasReplacement(called) || this.#mayPrecedeDeploy(called);
+    if (project === undefined || !isDeploy || this.agentStopping.aborted) return [];
+    const group = this.#groupAtRisk(called);
+    this.#pause(project, group);
+    return group;
+  }
+
+  /** Ends the pause around a container whose stop takes long. */
+  resumeCallers({ isPaused, container: { project = "" } }: ManagedContainer): void {
+    if (isPaused) this.#pauses.get(project)?.end();
   }
 
   /** Calls `cut` if only streams prolong the drain of a paused container. @returns a function that ends the watch */
@@ -82,26 +101,31 @@ export class ComposeDeploys {
   }
 
   /** Call after each change of a container. */
-  reviewPauses(): void {
+  review(): void {
     for (const [project, paused] of this.#pauses)
       paused.review(this.#inProject(project).filter((one) => one.container.state === "created"));
+    this.#breakDeadlocks();
   }
 
-  endPauses(): void {
+  /** Ends all waiting, because the agent is stopping. */
+  stop(): void {
+    this.#stopping.abort();
     for (const paused of this.#pauses.values()) paused.end();
+    this.#breakDeadlocks();
   }
 
   /**
    * Fails the held requests that delay the replacement for which they wait. A pause cannot prevent the calls of
    * background jobs. They would keep their caller running, and all replaced services down, until the timeout.
    */
-  breakDeadlocks(isAgentStopping: boolean): void {
+  #breakDeadlocks(): void {
     const { proxies } = this.#deps;
     for (const { config } of proxies.all)
       for (const called of proxies.calledBy(config.program))
         if (
           called.waiting.size > 0 &&
-          this.#blocksReplacement(config.program, called.key, isAgentStopping)
+          called.restarts.awaited.length > 0 &&
+          this.#blocksReplacement(config.program, called.key)
         )
           called.waiting.fail(
             `the last instance of ${called.key} cannot be replaced until this caller or its agent has stopped`,
@@ -120,15 +144,17 @@ export class ComposeDeploys {
       { containers: added.map(({ container }) => container.name) },
       "new requests to these containers wait until Compose starts its replacements",
     );
-    this.reviewPauses();
+    this.review();
   }
 
   /** Returns the containers whose requests would be lost if `called` stopped now. */
   #groupAtRisk(called: ManagedContainer): ManagedContainer[] {
     if (this.#hasOtherInstance(called)) return [];
-    if (!this.#hasReplacement(called))
+    if (!this.#hasReplacement(called) && !this.#mayPrecedeDeploy(called))
       return this.#groupOf(called, (one) => this.#hasReplacement(one));
     const project = this.#inProject(called.container.project).map(({ container }) => container);
+    // The replacement may not exist yet.
+    project.push({ ...called.container, state: "created" });
     return this.#groupOf(called, ({ container }) => mayBeReplaced(container, project));
   }
 
@@ -149,12 +175,26 @@ export class ComposeDeploys {
   /** Whether local callers can use an instance outside the project, such as one on another host. */
   #hasOtherInstance({ membership, container }: ManagedContainer): boolean {
     const { proxies } = this.#deps;
-    const own = this.#inProject(container.project).map((one) => one.membership?.local?.instance.id);
+    const all = [...this.#containers.values()];
+    const separate = membership ? separateProjects(membership.service, all) : [];
+    const own = [container.project, ...separate]
+      .flatMap((project) => this.#inProject(project))
+      .map((one) => one.membership?.local?.instance.id);
     return proxies.all
       .flatMap(({ config }) => proxies.calledBy(config.program))
       .filter(({ key }) => key === membership?.service)
       .flatMap(({ candidates }) => candidates)
       .some((load) => isUsable(load) && !own.includes(load.endpoint.id));
+  }
+
+  /** Whether Compose may be stopping the whole service as the first step of a deploy, before it creates any replacement. */
+  #mayPrecedeDeploy({ container, membership }: ManagedContainer): boolean {
+    return (
+      container.stopsBeforeDependencies &&
+      !this.#inProject(container.project).some(
+        (one) => one.membership?.service === membership?.service && one.wantedInstance(),
+      )
+    );
   }
 
   #hasReplacement({ membership, container: { project } }: ManagedContainer): boolean {
@@ -169,8 +209,8 @@ export class ComposeDeploys {
     );
   }
 
-  #blocksReplacement(caller: ServiceKey, called: ServiceKey, isAgentStopping: boolean): boolean {
-    if (this.#containersOf(called, "running").length > 0) return isAgentStopping;
+  #blocksReplacement(caller: ServiceKey, called: ServiceKey): boolean {
+    if (this.#containersOf(called, "running").length > 0) return this.agentStopping.aborted;
     const callers = this.#containersOf(caller, "running");
     return (
       callers.length > 0 &&

@@ -1,28 +1,25 @@
-import { MESH_DOMAIN, meshServiceOf } from "../../../routing/core/match.ts";
+import { MESH_DOMAIN } from "../../../routing/core/match.ts";
 import { hostOf } from "../../../shared/core/host-port.ts";
-import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { DnsAnswer } from "../../../shared/dns/core/dns-message.ts";
 import type { DnsHandler } from "../../../shared/dns/dns-listener.ts";
 import { type DnsQuery, parseDnsQuery } from "../../../shared/dns/dns-query.ts";
 import { encodeDnsResponse } from "../../../shared/dns/dns-response.ts";
-import { type Container, mayMeanOutsideName } from "./core/container.ts";
+import type { NameAnswer } from "./container-names.ts";
 import { type BridgeSubnet, isContainerAddress } from "./core/subnet.ts";
 import { forwardDnsQuery } from "./io/forward-dns.ts";
 
 /** Limits the sockets of forwarded queries. Mesh names are counted separately, so they resolve while outside DNS hangs. */
 const MAX_PENDING = 1_000;
 
+/** This many addresses always fit into the smallest UDP response. */
+const MAX_ADDRESSES = 24;
+
 export interface ContainerDnsOptions {
   readonly subnet: BridgeSubnet;
   /** The DNS servers for names outside the mesh. */
   readonly nameServers: () => readonly string[];
-  /** Returns the service of the container with this address. */
-  serviceAt(address: string): Promise<ServiceKey | undefined>;
-  containerAt(address: string): Container | undefined;
-  /** Returns `undefined` if the service is unknown. */
-  addressOf(service: ServiceKey): Promise<string | undefined>;
-  /** Whether an unknown service certainly does not exist. */
-  isCurrent(service: ServiceKey): boolean;
+  /** @param name a mesh name in lower case */
+  resolve(name: string, source: string): Promise<NameAnswer>;
 }
 
 /** Answers the containers' queries for mesh names, and forwards all other queries. */
@@ -62,19 +59,16 @@ export class ContainerDns implements DnsHandler {
 
   /** After NXDOMAIN, the resolver tries the name without the search domain, which finds containers outside the mesh. */
   async #answer(query: DnsQuery, source: string): Promise<Buffer> {
-    const { serviceAt, containerAt, addressOf, isCurrent } = this.#options;
-    const caller = await serviceAt(source);
-    const called =
-      caller && meshServiceOf(query.name.toLowerCase(), splitServiceKey(caller).namespace);
-    if (!called) return encode(query, "NXDOMAIN", MESH_DOMAIN);
-    const service = serviceKey(called.namespace, called.service);
-    const ip = await addressOf(service);
-    if (ip)
-      return encode(query, "NOERROR", MESH_DOMAIN, query.type === "A" ? [{ type: "A", ip }] : []);
-    const container = containerAt(source);
-    return isCurrent(service) || (container && mayMeanOutsideName(container, query.name))
-      ? encode(query, "NXDOMAIN", MESH_DOMAIN)
-      : encode(query, "SERVFAIL");
+    const answer = await this.#options.resolve(query.name.toLowerCase(), source);
+    if (answer === "unknown") return encode(query, "SERVFAIL");
+    if (answer.length === 0) return encode(query, "NXDOMAIN", MESH_DOMAIN);
+    const addresses = query.type === "A" ? answer.slice(0, MAX_ADDRESSES) : [];
+    return encode(
+      query,
+      "NOERROR",
+      MESH_DOMAIN,
+      addresses.map((ip) => ({ type: "A", ip })),
+    );
   }
 }
 
@@ -84,6 +78,5 @@ function encode(
   zone?: string,
   records: DnsAnswer["records"] = [],
 ): Buffer {
-  // One address always fits into the smallest UDP response.
   return encodeDnsResponse(query, { code, zone, records }, { maxBytes: 512, asksAgain: true });
 }

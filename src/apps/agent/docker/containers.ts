@@ -2,7 +2,10 @@ import type { Port } from "../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { DockerProblem } from "../../../shared/core/status-report.ts";
 import { ComposeDeploys } from "./compose-deploys.ts";
-import type { Container, SentSignal } from "./core/container.ts";
+import { AddressHistory } from "./core/address-history.ts";
+import { type Container, type SentSignal, SIGNAL } from "./core/container.ts";
+import { isolationWarnings } from "./core/project-warnings.ts";
+import type { KnownContainer } from "./core/projects.ts";
 import { groupCallersFirst } from "./core/stop-order.ts";
 import { isContainerAddress } from "./core/subnet.ts";
 import { type ContainerDependencies, ManagedContainer } from "./managed-container.ts";
@@ -16,8 +19,17 @@ const MAX_WAITING = 1_000;
 /** Pooled connections do not end by themselves, so a longer drain would only prolong a restart of the agent. */
 const TCP_SHUTDOWN_DRAIN_MS = 1_000;
 
+/** The longest time by which Docker's stop of a container follows its stop of the agent at a shutdown. */
+const SHUTDOWN_LAG_MS = 3_000;
+
 /** The containers that are on the bridge or have Weir labels. */
 export class Containers {
+  readonly history = new AddressHistory();
+  /** Includes the Compose containers outside the mesh, whose names take precedence in their projects. */
+  known: readonly KnownContainer[] = [];
+  readonly #outsiders = new Map<string, KnownContainer>();
+  readonly #observers = new Set<() => void>();
+  #isolationProblems: DockerProblem[] | undefined;
   readonly #deps: ContainerDependencies;
   readonly #byId = new Map<string, ManagedContainer>();
   readonly #byAddress = new Map<string, ManagedContainer>();
@@ -34,6 +46,7 @@ export class Containers {
   /** @param container `undefined` if the container was removed */
   update(id: string, container: Container | undefined, signals: readonly SentSignal[]): void {
     const known = this.#byId.get(id);
+    this.#outsiders.delete(id);
     if (known && this.#byAddress.get(known.container.address) === known)
       this.#byAddress.delete(known.container.address);
     if (
@@ -44,24 +57,46 @@ export class Containers {
     ) {
       this.#byId.delete(id);
       void known?.leave(0, { ...known.container, state: "exited", address: "" });
-      this.#deploys.reviewPauses();
+      if (container?.project !== undefined) this.#outsiders.set(id, { container });
+      this.#changed();
       return;
     }
     if (known === undefined && this.#isLeaving) return;
     const managed = known ?? new ManagedContainer(container, this.#deps, this.#deploys);
     this.#byId.set(id, managed);
     void managed.update(container, signals);
-    this.#deploys.reviewPauses();
+    this.#changed();
     if (container.address !== "") this.#byAddress.set(container.address, managed);
     for (const [resume, address] of this.#waiting) if (address === container.address) resume();
+  }
+
+  /** Calls `listener` after each change of a container. */
+  observe(listener: () => void): void {
+    this.#observers.add(listener);
+  }
+
+  #changed(): void {
+    this.known = [...this.#byId.values(), ...this.#outsiders.values()];
+    this.#isolationProblems = undefined;
+    this.history.update(this.known, this.#deps.clock.wallMs());
+    this.#deploys.review();
+    for (const listener of this.#observers) listener();
+  }
+
+  get all(): ManagedContainer[] {
+    return [...this.#byId.values()];
+  }
+
+  membersOf(service: ServiceKey): ManagedContainer[] {
+    return this.all.filter(({ membership }) => membership?.service === service);
   }
 
   /**
    * Identifies a caller.
    * @param calledAtMs the wall-clock time at which the call arrived
-   * @returns `undefined` if no container with valid labels had the address at that time
+   * @returns `undefined` if no container had the address at that time
    */
-  async serviceAt(address: string, calledAtMs: number): Promise<ServiceKey | undefined> {
+  async callerAt(address: string, calledAtMs: number): Promise<KnownContainer | undefined> {
     const { clock, config } = this.#deps;
     if (
       !this.#byAddress.has(address) &&
@@ -80,11 +115,7 @@ export class Containers {
     // means that the clock was set back.
     const connectedAtMs = caller?.container.connectedAtMs ?? 0;
     const isSuccessor = calledAtMs < connectedAtMs && connectedAtMs <= clock.wallMs();
-    return isSuccessor ? undefined : caller?.membership?.service;
-  }
-
-  containerAt(address: string): Container | undefined {
-    return this.#byAddress.get(address)?.container;
+    return isSuccessor ? undefined : caller;
   }
 
   /** Returns the ports of each container of a service, including containers that are not running. */
@@ -113,7 +144,16 @@ export class Containers {
   }
 
   problems(): DockerProblem[] {
-    return [...this.#byId.values()].flatMap(({ problems }) => problems);
+    this.#isolationProblems ??= this.known
+      .filter(({ container }) => container.state === "running")
+      .flatMap((one, _, running) =>
+        isolationWarnings(one, running, this.#deps.isSecured).map((description) => ({
+          container: one.container.name,
+          description,
+          isBlocking: false,
+        })),
+      );
+    return [...this.all.flatMap(({ problems }) => problems), ...this.#isolationProblems];
   }
 
   /** Applies the agent's current settings to all containers. */
@@ -121,20 +161,38 @@ export class Containers {
     for (const managed of this.#byId.values()) void managed.update();
   }
 
-  breakDeadlocks(): void {
-    this.#deploys.breakDeadlocks(this.#isLeaving);
-  }
-
   /** Drains and deregisters all containers, which can still make calls. */
   async leave(): Promise<void> {
     this.#isLeaving = true;
-    this.#deploys.endPauses();
-    const all = [...this.#byId.values()];
+    this.#deploys.stop();
+    this.review();
+    const announced = this.#waitForShutdownStops();
+    const { all } = this;
     const isTcp = ({ membership }: ManagedContainer): boolean =>
       membership?.local?.instance.ports.some(({ protocol }) => protocol === "tcp") === true;
     // Databases and brokers leave last, because the requests that are being drained still need them.
     await this.#leaveCallersFirst(all.filter((one) => !isTcp(one)));
     await Promise.all(all.filter(isTcp).map((one) => one.leave(TCP_SHUTDOWN_DRAIN_MS)));
+    await announced;
+    await Promise.all(all.map((one) => one.leave(0)));
+  }
+
+  /** If Docker is shutting down, waits until it has announced every stop for which the agent must send a signal. */
+  async #waitForShutdownStops(): Promise<void> {
+    const { clock, engine } = this.#deps;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const isAwaited = ({ container, isStopping }: ManagedContainer): boolean =>
+      container.pid > 0 &&
+      container.state === "running" &&
+      container.stopSignal === SIGNAL.cont &&
+      !isStopping;
+    const check = (): void => {
+      if (!this.all.some(isAwaited)) resolve();
+    };
+    this.observe(check);
+    check();
+    engine.negotiate().then(resolve, () => undefined);
+    await promise.finally(clock.after(SHUTDOWN_LAG_MS, resolve));
   }
 
   /** A request that is being drained may call other local services, so those services must still be registered. */

@@ -5,6 +5,9 @@ import type { ManagedContainer } from "./managed-container.ts";
 /** The time for callers to learn of a pause that the control plane has accepted. */
 const PROPAGATION_MS = 500;
 
+/** If Compose creates no container within this time after its stops, it is not deploying. */
+const CREATION_MS = 1_500;
+
 /** Keeps new requests out of a group of containers, until Compose begins to start the replacements of their project. */
 export class DeployPause {
   readonly #clock: Clock;
@@ -15,6 +18,7 @@ export class DeployPause {
   readonly #onEnd: () => void;
   /** When a member's label was last seen unconfirmed; `undefined` once callers know all labels. */
   #unconfirmedAtMs: number | undefined;
+  #cancelCreationWait: (() => void) | undefined;
 
   constructor(clock: Clock, onEnd: () => void) {
     this.#clock = clock;
@@ -45,10 +49,17 @@ export class DeployPause {
   review(created: readonly ManagedContainer[]): void {
     for (const one of created) this.#replacements.add(one);
     if (this.#replacements.size > created.length) this.end();
+    else if (created.length === 0 && ![...this.#members].some((one) => one.isStopping))
+      this.#cancelCreationWait ??= this.#clock.after(CREATION_MS, () => this.end());
+    else {
+      this.#cancelCreationWait?.();
+      this.#cancelCreationWait = undefined;
+    }
   }
 
   end(): void {
     this.#cancelExpiry();
+    this.#cancelCreationWait?.();
     for (const member of this.#members) member.setPause(undefined);
     this.#onEnd();
   }

@@ -3,11 +3,13 @@ import { expect, onTestFinished, test } from "vitest";
 import { quietLog } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { FakeEngine, type RecordedStep } from "../../../../test/support/docker/fake-engine.ts";
+import { FakeProc } from "../../../../test/support/docker/fake-proc.ts";
 import { scratchFolder } from "../../../../test/support/harness/scratch-folder.ts";
 import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
 import { type Container, type ContainerStop, findStop } from "./core/container.ts";
 import { EngineFollower } from "./engine-follower.ts";
 import { DockerEngine } from "./io/engine.ts";
+import { HostProcesses } from "./io/host-processes.ts";
 
 /** Returns a follower that has not started, and an engine with the healthy container `web`. */
 async function aFollower(wallMs: () => number = Date.now) {
@@ -15,7 +17,9 @@ async function aFollower(wallMs: () => number = Date.now) {
   await fake.start();
   const clock = Object.assign(new FakeClock(), { wallMs });
   const seen = new Map<string, (Container & { stop: ContainerStop | undefined }) | undefined>();
+  const proc = new FakeProc();
   const follower = new EngineFollower({
+    processes: new HostProcesses(proc.root),
     engine: new DockerEngine(fake.socketPath),
     clock,
     log: quietLog,
@@ -30,7 +34,7 @@ async function aFollower(wallMs: () => number = Date.now) {
   web.playSilently("create", "start", "healthy");
   const sees = (expected: object): Promise<void> =>
     waitUntil(() => expect(seen.get(web.id)).toMatchObject(expected));
-  return { fake, clock, follower, web, sees };
+  return { fake, proc, seen, clock, follower, web, sees };
 }
 
 test.each<[RecordedStep, number, Partial<Container>]>([
@@ -103,4 +107,34 @@ test("a container that Docker cannot inspect is a problem only while it may be o
   fake.faults.set(web.id, 500);
   web.play("unhealthy");
   await waitUntil(() => expect(follower.problem).toContain("answered 500"));
+});
+
+test("without Docker, a container keeps its address only while the kernel shows that it is the same", async () => {
+  const { fake, proc, seen, clock, follower, web } = await aFollower();
+  const [same, restarted, moved] = [3, 4, 5].map((pid) => {
+    const container = fake.container(`pid-${pid}`, pid, { service: "web" });
+    container.changes = { State: { Pid: pid }, HostConfig: { Runtime: "runc" } };
+    container.playSilently("start");
+    proc.setProcess(pid, container.id, container.address);
+    return container.id;
+  });
+  const serving = () => [web.id, same, restarted, moved].filter((id = "") => seen.get(id)?.address);
+  proc.setInterfaces("veth1");
+  await follower.start();
+  await fake.stop();
+  await waitUntil("the engine is lost", () => follower.problem);
+  clock.advance(100);
+  expect(serving()).toHaveLength(4);
+
+  proc.setProcess(4, "another container", "10.87.0.4");
+  proc.setProcess(5, moved ?? "", "10.87.0.55");
+  proc.setInterfaces("veth1", "veth2");
+  clock.advance(100);
+  expect(serving()).toEqual([same]);
+
+  await fake.start();
+  await waitUntil(() => {
+    clock.advance(500);
+    expect([follower.problem, serving().length]).toEqual([undefined, 4]);
+  });
 });

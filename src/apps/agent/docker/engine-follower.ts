@@ -2,6 +2,7 @@ import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { pause } from "../../../shared/timing/pause.ts";
+import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import {
   type Container,
   type ListedContainer,
@@ -12,8 +13,13 @@ import {
 import { NETWORK_NAME } from "./core/subnet.ts";
 import type { DockerEngine } from "./io/engine.ts";
 import type { EngineEvent } from "./io/engine-responses.ts";
+import type { HostProcesses } from "./io/host-processes.ts";
+import { UnseenChanges } from "./unseen-changes.ts";
 
 const RETRY_MS = 500;
+
+/** The interval of the checks while Docker is unreachable. Docker needs longer to pass an address to another container. */
+const VERIFY_MS = 50;
 
 /** The interval of full comparisons, which detect a hanging engine and repair the effect of lost events. */
 const COMPARE_MS = 30_000;
@@ -29,6 +35,7 @@ const MAX_SIGNALS = 8;
 
 export interface EngineFollowerOptions {
   readonly engine: DockerEngine;
+  readonly processes: HostProcesses;
   readonly clock: Clock;
   readonly log: Log;
   /** @param container `undefined` if the container was removed */
@@ -54,10 +61,14 @@ export class EngineFollower {
   readonly #options: EngineFollowerOptions;
   readonly #followed = new Map<string, FollowedContainer>();
   readonly #stopped = new AbortController();
+  readonly #unseen: UnseenChanges;
   #problem: string | undefined;
+  /** Set while the agent may have missed events. */
+  #stopVerifying: (() => void) | undefined;
 
   constructor(options: EngineFollowerOptions) {
     this.#options = options;
+    this.#unseen = new UnseenChanges(options.processes);
   }
 
   /** Why the agent's view of the containers may be outdated. */
@@ -72,6 +83,19 @@ export class EngineFollower {
 
   stop(): void {
     this.#stopped.abort();
+    this.#stopVerifying?.();
+  }
+
+  #dropDoubtful(): void {
+    const known = [...this.#followed.values()].flatMap(({ container }) => container ?? []);
+    for (const container of this.#unseen.findDoubtful(known)) {
+      this.#options.log.warn(
+        { container: container.name },
+        "the container may have lost its address, and leaves the mesh until Docker responds",
+      );
+      this.#presumeExited(container);
+      void this.#refresh(container.id);
+    }
   }
 
   async #run(onAttempt: () => void): Promise<void> {
@@ -91,9 +115,11 @@ export class EngineFollower {
         if (this.#problem === undefined && !signal.aborted)
           log.warn(
             { why: errorMessage(error) },
-            "the agent has lost its connection to Docker, and keeps serving the known containers",
+            "the agent has lost its connection to Docker, and keeps serving the containers that are unchanged",
           );
         this.#problem = errorMessage(error);
+        if (!signal.aborted)
+          this.#stopVerifying ??= repeatEvery(clock, VERIFY_MS, () => this.#dropDoubtful());
       }
       end();
       signal.removeEventListener("abort", end);
@@ -121,6 +147,9 @@ export class EngineFollower {
       signal.throwIfAborted();
       if (this.#problem !== undefined) log.info({}, "the agent is connected to Docker again");
       this.#problem = undefined;
+      this.#stopVerifying?.();
+      this.#stopVerifying = undefined;
+      this.#unseen.noteInSync();
       onCompared();
       await pause(clock, COMPARE_MS, signal);
     }
@@ -129,12 +158,19 @@ export class EngineFollower {
   /** Returns the containers that need an inspection. */
   #compare(list: ReadonlyMap<string, ListedContainer>, isFirst: boolean): string[] {
     const due: string[] = [];
+    const projects = new Set(
+      [...list.values()].flatMap(({ isUnrelated, project }) =>
+        isUnrelated ? [] : (project ?? []),
+      ),
+    );
     for (const id of new Set([...this.#followed.keys(), ...list.keys()])) {
       const [listed, followed] = [list.get(id), this.#entryOf(id)];
       followed.isOffBridge = listed?.address === "";
       // An unrelated container that hangs in Docker must not delay the agent's start.
-      if (listed?.isUnrelated && followed.container === undefined) continue;
-      if (isFirst || !matchesListing(followed.container, listed)) due.push(id);
+      if (listed?.isUnrelated && !projects.has(listed.project ?? "") && !followed.container) {
+        // Its names matter as soon as another container of its project joins.
+        if (listed.project !== undefined) void this.#refresh(id);
+      } else if (isFirst || !matchesListing(followed.container, listed)) due.push(id);
     }
     return due;
   }
@@ -201,8 +237,8 @@ export class EngineFollower {
         followed.failure = undefined;
         if (followed.isStale) continue;
         followed.inspectedAtMs = beganAtMs;
-        if (container !== undefined) this.#claimAddress(container);
-        this.#publish(id, container && { ...container, connectedAtMs: followed.connectedAtMs });
+        if (container === undefined) this.#publish(id, undefined);
+        else this.#accept(container, followed);
       }
       followed.inspection = undefined;
     } catch (error) {
@@ -214,6 +250,13 @@ export class EngineFollower {
         void this.#refresh(id);
       });
     }
+  }
+
+  #accept(container: Container, { connectedAtMs }: FollowedContainer): void {
+    const pid = this.#options.processes.isVisible(container) ? container.pid : 0;
+    if (this.#problem === undefined) this.#unseen.noteInSync();
+    this.#claimAddress(container);
+    this.#publish(container.id, { ...container, pid, connectedAtMs });
   }
 
   #publish(id: string, container: Container | undefined): void {

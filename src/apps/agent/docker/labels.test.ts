@@ -15,7 +15,11 @@ function read(
 }
 
 test("labels select the ports and the instance's fields", () => {
-  expect(read({ port: "none" })).toEqual({ service: "shop/orders", local: undefined });
+  expect(read({ port: "none" })).toEqual({
+    service: "shop/orders",
+    isShared: false,
+    local: undefined,
+  });
   expect(read({})?.local?.instance.ports).toEqual([{ name: "main", port: 80, protocol: "http1" }]);
   expect(
     read({
@@ -42,6 +46,9 @@ test.each<[Container["labels"], Partial<Container>, RegExp]>([
   [{ port: "80:80" }, {}, /port is "80:80"/],
   [{ port: "80,80" }, {}, /distinct/],
   [{}, { exposedPorts: [80, 443] }, /port is missing.*80, 443/],
+  [{ shared: "yes" }, {}, /shared is "yes"/],
+  [{ "stop-signal": "SIGQIT" }, {}, /stop-signal is "SIGQIT"/],
+  [{ "stop-signal": "QUIT" }, { labelledStopSignal: 3, stopSignal: 15 }, /has no effect/],
   [{ protocol: "udp" }, {}, /protocol is "udp"/],
   [{ protocol: "tcp,tcp" }, {}, /once for each port/],
   [{ protocol: "tcp" }, { exposedPorts: [] }, /protocol has no effect/],

@@ -12,16 +12,18 @@ import { splitServiceName } from "../../../proxy/settings.ts";
 import { closestWord } from "../../../shared/config/closest.ts";
 import { parseSettings } from "../../../shared/config/parse-settings.ts";
 import { serviceField } from "../../../shared/config/word-fields.ts";
+import { withAgentLabels } from "../../../shared/core/agent-labels.ts";
 import type { Port } from "../../../shared/core/instance.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import { quoteUntrusted } from "../../../shared/core/text.ts";
 import type { ProbeResult } from "../../../shared/probe/prober.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
-import { type Container, LABEL_PREFIX } from "./core/container.ts";
+import { type Container, LABEL_PREFIX, SIGNAL } from "./core/container.ts";
+import { PROJECT_LABEL } from "./core/projects.ts";
 import { NETWORK_NAME } from "./core/subnet.ts";
 
-const LABELS = ["service", "port", "protocol", "instance"];
+const LABELS = ["service", "port", "protocol", "instance", "shared", "stop-signal"];
 
 const protocolSchema = z.enum(["http1", "http2", "grpc", "tcp"]);
 
@@ -49,6 +51,8 @@ const FAILURES: Readonly<Record<Exclude<Container["health"], "healthy">, ProbeRe
 
 export interface Membership {
   readonly service: ServiceKey;
+  /** Whether several projects provide the service on purpose. */
+  readonly isShared: boolean;
   /** `undefined` for a container that only makes calls. */
   readonly local: InboundInstance | undefined;
 }
@@ -92,10 +96,14 @@ export function readMembership(
     );
   const { namespace, service } = splitServiceName(name, defaults.namespace);
   const ports = readPorts(labels, container.exposedPorts);
-  const unused = ["protocol", "instance"].find((one) => ports.length === 0 && one in labels);
+  const unused = ["protocol", "instance", "shared"].find(
+    (one) => ports.length === 0 && one in labels,
+  );
   if (unused !== undefined) throw labelError(unused, `has no effect without ${LABEL_PREFIX}port`);
+  checkStopSignal(labels["stop-signal"], container);
   return {
     service: serviceKey(namespace, service),
+    isShared: readShared(labels["shared"]),
     local:
       ports.length === 0 || container.isOneOff
         ? undefined
@@ -122,6 +130,26 @@ function ownLabels({ labels, imageLabels, isOnBridge }: Container): Container["l
   return Object.fromEntries(
     Object.entries(labels).filter(([name, value]) => imageLabels?.[name] !== value),
   );
+}
+
+function readShared(text = "false"): boolean {
+  if (text !== "true" && text !== "false")
+    throw labelError("shared", `is ${quoteUntrusted(text)}; write true or false`);
+  return text === "true";
+}
+
+function checkStopSignal(
+  text: string | undefined,
+  { stopSignal, labelledStopSignal }: Container,
+): void {
+  if (text === undefined) return;
+  if ((labelledStopSignal ?? SIGNAL.cont) === SIGNAL.cont)
+    throw labelError(
+      "stop-signal",
+      `is ${quoteUntrusted(text)}; write the signal that stops the application, like SIGQUIT`,
+    );
+  if (stopSignal !== SIGNAL.cont && stopSignal !== labelledStopSignal)
+    throw labelError("stop-signal", "has no effect without stop_signal: SIGCONT");
 }
 
 function readPorts(
@@ -186,8 +214,11 @@ function readInstance(
     { ...local.probe, ...(fields.probe === undefined && DEFAULT_PROBE_PACE) },
     container,
   );
+  const metadata = withAgentLabels(local.instance.metadata, { [PROJECT_LABEL]: container.project });
+  if (container.project !== undefined && !metadata.has(PROJECT_LABEL))
+    throw labelError("instance", `leaves no room in the metadata for the label ${PROJECT_LABEL}`);
   return {
-    ...applyInboundSettings(local, entry),
+    ...applyInboundSettings({ ...local, instance: { ...local.instance, metadata } }, entry),
     probe,
     programHost: container.address,
     isPortClosed: true,

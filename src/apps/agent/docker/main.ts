@@ -29,16 +29,15 @@ import type { DockerConfig } from "./config.ts";
 import { Containers } from "./containers.ts";
 import { EngineFollower } from "./engine-follower.ts";
 import { DockerEngine } from "./io/engine.ts";
+import { HostProcesses } from "./io/host-processes.ts";
 import { openImageFile, openRegistrationFile } from "./io/state-files.ts";
 import { KnownImages } from "./known-images.ts";
 import { SavedRegistrations } from "./saved-registrations.ts";
 import { ServiceProxies } from "./service-proxies.ts";
+import { admitStartingContainers } from "./starting-containers.ts";
 
 /** The interval at which the proxies of services without containers are closed. */
 const SWEEP_MS = 10_000;
-
-/** The interval at which the agent looks for held requests that block a replacement. */
-const DEADLOCK_CHECK_MS = 1_000;
 
 type DockerStartOptions = RuntimeStartOptions & BridgeOptions;
 
@@ -185,15 +184,16 @@ async function serveContainers(
     clock,
     log,
     engine,
+    processes: new HostProcesses(),
+    plane: host.proxy.plane,
     proxies,
     config,
     isSecured: joined !== undefined,
   };
   const containers = new Containers(deps);
+  cleanup.defer(admitStartingContainers(containers, deps));
   const follower = new EngineFollower({
-    engine,
-    clock,
-    log,
+    ...deps,
     onChange: containers.update.bind(containers),
   });
   const read = Promise.withResolvers<void>();
@@ -202,7 +202,6 @@ async function serveContainers(
     options,
     cleanup,
   );
-  cleanup.defer(repeatTogether(clock, DEADLOCK_CHECK_MS, () => containers.breakDeadlocks()));
   // At a stop, all containers drain before any proxy closes, because a draining container may still make calls.
   cleanup.defer(() => follower.stop());
   cleanup.defer(() => proxies.close());

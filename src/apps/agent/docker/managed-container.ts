@@ -1,13 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
+import type { DataPlane } from "../../../proxy/data-plane.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import type { OpenRequest } from "../../../proxy/request/inbound-path.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { DockerProblem } from "../../../shared/core/status-report.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
+import { pause } from "../../../shared/timing/pause.ts";
 import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 import type { DockerConfig } from "./config.ts";
-import { type Container, type ContainerStop, findStop, type SentSignal } from "./core/container.ts";
+import type { Container, SentSignal } from "./core/container.ts";
 import {
   memberWarnings,
   missingLabelWarnings,
@@ -15,16 +17,24 @@ import {
 } from "./core/container-warnings.ts";
 import { isContainerAddress } from "./core/subnet.ts";
 import type { DockerEngine } from "./io/engine.ts";
+import type { HostProcesses } from "./io/host-processes.ts";
 import { type Membership, readMembership } from "./labels.ts";
 import type { SavedRegistrations } from "./saved-registrations.ts";
 import type { ServiceProxies, ServiceProxy } from "./service-proxies.ts";
+import { StopSignal } from "./stop-signal.ts";
 
 const RETRY_MS = 2_000;
+
+/** Callers hold requests from this long before Docker kills a container, so that short requests finish. */
+const BEFORE_KILL_MS = 1_000;
 
 export interface ContainerDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly engine: DockerEngine;
+  readonly processes: HostProcesses;
+  /** The host's own data plane, which looks up services. */
+  readonly plane: DataPlane;
   readonly proxies: ServiceProxies;
   readonly registrations: SavedRegistrations;
   readonly isSecured: boolean;
@@ -32,6 +42,9 @@ export interface ContainerDependencies {
 }
 
 interface StopOrder {
+  readonly agentStopping: AbortSignal;
+  pauseCallers(called: ManagedContainer): void;
+  resumeCallers(called: ManagedContainer): void;
   waitForCallers(called: ManagedContainer, drainMs: number): Promise<void>;
   watchDrain(draining: ManagedContainer, cut: () => void): () => void;
 }
@@ -53,31 +66,27 @@ export class ManagedContainer {
   readonly #deps: ContainerDependencies;
   readonly #order: StopOrder;
   readonly #steps = new SerialQueue();
-  #signals: readonly SentSignal[] = [];
+  readonly #signal: StopSignal;
+  /** The start time of the process that serves before its first Docker health check. */
+  #admittedStartMs: number | undefined;
   #registration: Registration | undefined;
   #paused: Registration | undefined;
   #labelProblem: string | undefined;
   #isLeaving = false;
   #maxDrainMs = Number.POSITIVE_INFINITY;
-  /** Identifies the stop for which the agent has sent the application's stop signal. */
-  #signalledStopMs: number | undefined;
-  #signalling: Promise<void> | undefined;
   #cancelReview: (() => void) | undefined;
-  #cancelDeadline: (() => void) | undefined;
 
   constructor(container: Container, deps: ContainerDependencies, order: StopOrder) {
     this.#order = order;
     this.container = container;
     this.#deps = deps;
+    this.#signal = new StopSignal(container, deps);
   }
 
   /** Applies a new state, or applies new settings to the known state. Never rejects. */
-  update(
-    container: Container = this.container,
-    signals: readonly SentSignal[] = this.#signals,
-  ): Promise<void> {
-    const { clock } = this.#deps;
-    [this.container, this.#signals] = [container, signals];
+  update(container: Container = this.container, signals?: readonly SentSignal[]): Promise<void> {
+    this.container = container;
+    this.#signal.update(container, this.#order.agentStopping.aborted, signals);
     this.#readLabels();
     const known = this.#registration;
     if (
@@ -85,13 +94,6 @@ export class ManagedContainer {
       (known.local.programHost !== container.address || known.startedAtMs !== container.startedAtMs)
     )
       known.exited.abort();
-    // The deadline has its own timer, because a drain can overrun while the control plane hangs.
-    const stop = this.#stop();
-    this.#cancelDeadline?.();
-    if (stop?.owedSignal !== undefined)
-      this.#cancelDeadline = clock.after(Math.max(0, stop.drainUntilMs - clock.wallMs()), () =>
-        this.#sendOwedSignal(),
-      );
     return this.#steps.run(() => this.#reconcile());
   }
 
@@ -100,16 +102,36 @@ export class ManagedContainer {
     this.#maxDrainMs = maxDrainMs;
     this.#isLeaving = true;
     await this.update(container);
-    await this.#signalling;
+    await this.#signal.sending;
+  }
+
+  /** Whether only Docker's first health check keeps the container from serving. */
+  get awaitsHealthCheck(): boolean {
+    const { health, startedAtMs } = this.container;
+    return (
+      health === "starting" &&
+      this.#admittedStartMs !== startedAtMs &&
+      this.wantedInstance() !== undefined
+    );
+  }
+
+  /** Lets the probe alone decide until Docker's health check has a result. */
+  skipHealthCheck(): void {
+    this.#admittedStartMs = this.container.startedAtMs;
+    void this.update();
   }
 
   #readLabels(): void {
     const config = this.#deps.config();
-    const { address } = this.container;
+    const { address, health, startedAtMs } = this.container;
+    const isAdmitted = health === "starting" && this.#admittedStartMs === startedAtMs;
     [this.membership, this.#labelProblem] = [undefined, undefined];
     try {
       if (address === "" || isContainerAddress(config.docker, address))
-        this.membership = readMembership(this.container, config);
+        this.membership = readMembership(
+          { ...this.container, health: isAdmitted ? "healthy" : health },
+          config,
+        );
       else
         this.#labelProblem = `its address ${address} is reserved for services; choose one in ${config.docker.containerRange}`;
     } catch (error) {
@@ -122,28 +144,68 @@ export class ManagedContainer {
     this.#report(this.#labelProblem ?? failure);
     this.#cancelReview?.();
     // A pending stop is reviewed too, because its signal may have failed, or the container may survive it.
-    if (!this.#isLeaving && (failure !== undefined || this.#stop() !== undefined))
+    if (!this.#isLeaving && (failure !== undefined || this.#signal.stop !== undefined))
       this.#cancelReview = this.#deps.clock.after(RETRY_MS, () => void this.update());
   }
 
   async #applyState(): Promise<void> {
-    const { clock, proxies } = this.#deps;
+    const { proxies } = this.#deps;
     const known = this.#registration;
     if (known && (known.exited.signal.aborted || known.local.key !== this.wantedInstance()?.key)) {
-      const drainMs = (): number =>
-        (this.#stop()?.drainUntilMs ?? Number.POSITIVE_INFINITY) - clock.wallMs();
-      if (this.awaitsStopSignal) await this.#order.waitForCallers(this, drainMs());
-      const unwatch = this.#order.watchDrain(this, () => known.exited.abort());
-      await known.proxy
-        .withdraw(known.local.key, Math.min(drainMs(), this.#maxDrainMs), known.exited.signal)
-        .finally(unwatch);
+      await this.#withdraw(known);
       this.#registration = undefined;
       this.#deps.registrations.changed();
     }
-    this.#sendOwedSignal();
+    this.#signal.send();
     if (this.membership === undefined || this.container.state === "exited" || this.#isLeaving)
       return;
     await this.#register(await proxies.open(this.membership.service));
+  }
+
+  async #withdraw(known: Registration): Promise<void> {
+    const { proxy, local, exited } = known;
+    const drainMs = (): number =>
+      (this.#signal.stop?.drainUntilMs ?? Number.POSITIVE_INFINITY) - this.#deps.clock.wallMs();
+    if (this.awaitsStopSignal) await this.#order.waitForCallers(this, drainMs());
+    const ended = AbortSignal.any([exited.signal, this.#order.agentStopping]);
+    let checked: Promise<boolean> | undefined;
+    const keepsServing = (): Promise<boolean> => {
+      checked ??= this.#signal
+        .isIgnored(local.instance.ports[0]?.port ?? 0, ended)
+        .then((isIgnored) => {
+          if (isIgnored) this.#order.resumeCallers(this);
+          return isIgnored;
+        });
+      return checked;
+    };
+    const unwatch = this.#order.watchDrain(
+      this,
+      () => void keepsServing().then((isSo) => isSo || exited.abort()),
+    );
+    await proxy
+      .withdraw(local.key, Math.min(drainMs(), this.#maxDrainMs), exited.signal, async () => {
+        unwatch();
+        if (await keepsServing()) await this.#serveUntilKilled(known, ended);
+      })
+      .finally(unwatch);
+  }
+
+  /** Without the mesh, a container that ignores its stop signal serves for its whole grace period. */
+  async #serveUntilKilled({ proxy, local }: Registration, ended: AbortSignal): Promise<void> {
+    const { clock, log } = this.#deps;
+    const { name, graceMs } = this.container;
+    const servingMs =
+      (this.#signal.stop?.beganAtMs ?? 0) + graceMs - BEFORE_KILL_MS - clock.wallMs();
+    if (servingMs <= 0) return;
+    log.warn(
+      { container: name },
+      "the container still listens after its stop signal, and serves as a last resort until Docker kills it. For faster deploys, start its server with exec",
+    );
+    proxy.setLastResort(local, true);
+    await pause(clock, servingMs, ended).catch(() => undefined);
+    proxy.setLastResort(local, false);
+    this.#order.pauseCallers(this);
+    await pause(clock, BEFORE_KILL_MS, ended).catch(() => undefined);
   }
 
   async #register(proxy: ServiceProxy): Promise<void> {
@@ -171,7 +233,7 @@ export class ManagedContainer {
   /** Returns the instance that should be registered now. */
   wantedInstance(): InboundInstance | undefined {
     const isServing =
-      this.container.address !== "" && !this.#isLeaving && this.#stop() === undefined;
+      this.container.address !== "" && !this.#isLeaving && this.#signal.stop === undefined;
     return isServing ? this.membership?.local : undefined;
   }
 
@@ -200,31 +262,15 @@ export class ManagedContainer {
 
   /** Whether Docker is stopping the container, but the application can keep serving until the agent signals it. */
   get awaitsStopSignal(): boolean {
-    return this.#stop()?.owedSignal !== undefined && !this.#isLeaving;
+    return (
+      this.#signal.stop?.owedSignal !== undefined &&
+      !this.#isLeaving &&
+      !this.#order.agentStopping.aborted
+    );
   }
 
   get isStopping(): boolean {
-    return this.#stop() !== undefined;
-  }
-
-  #stop(): ContainerStop | undefined {
-    return findStop(this.container, this.#signals, this.#deps.clock.wallMs());
-  }
-
-  /** Sends the signal once for each stop, because many applications exit immediately at a second signal. */
-  #sendOwedSignal(): void {
-    const stop = this.#stop();
-    this.#cancelDeadline?.();
-    if (stop?.owedSignal === undefined || stop.drainUntilMs === this.#signalledStopMs) return;
-    const { id, name } = this.container;
-    this.#signalledStopMs = stop.drainUntilMs;
-    this.#signalling = this.#deps.engine.signal(id, stop.owedSignal).catch((error: unknown) => {
-      this.#signalledStopMs = undefined;
-      this.#deps.log.warn(
-        { container: name, why: errorMessage(error) },
-        "the agent could not send the container's stop signal",
-      );
-    });
+    return this.#signal.stop !== undefined;
   }
 
   #report(rejection: string | undefined): void {

@@ -248,6 +248,7 @@ export class ServiceAddresses {
 
   #redirect(): Promise<void> {
     return this.#options.network.redirect(
+      "services",
       [...this.#assigned.values()].flatMap(({ listeners }) => [...listeners.values()]),
     );
   }

@@ -4,6 +4,7 @@ import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import { ProxyListener } from "../../../proxy/relay/proxy-listener.ts";
 import type { OpenRequest } from "../../../proxy/request/inbound-path.ts";
 import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
+import type { CallDestination } from "../../../routing/core/port-choice.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
@@ -24,6 +25,7 @@ export class ServiceProxy implements ProgramSummary {
   running: OpenedProgram | undefined;
   problem: unknown = "it is starting";
   readonly #runtime: ProcessRuntime;
+  readonly #onWaiting: () => void;
   readonly #changes = new ChangeQueue();
   readonly #instances = new Map<string, InboundInstance>();
   readonly #pausedKeys = new Set<string>();
@@ -31,7 +33,8 @@ export class ServiceProxy implements ProgramSummary {
   #opened: Promise<void> | undefined;
   #calls: ProxyListener | undefined;
 
-  constructor(config: ProgramConfig, runtime: ProcessRuntime) {
+  constructor(config: ProgramConfig, runtime: ProcessRuntime, onWaiting: () => void) {
+    this.#onWaiting = onWaiting;
     this.config = config;
     this.#runtime = runtime;
   }
@@ -47,9 +50,15 @@ export class ServiceProxy implements ProgramSummary {
   }
 
   /** Serves a connection that one of the service's containers has opened to `host`. */
-  serve(socket: Socket, host: string, refused: (why: string) => void): void {
+  serve(
+    socket: Socket,
+    host: string,
+    refused: (why: string) => void,
+    limits: () => CallDestination,
+  ): void {
+    const handler = this.running?.application.proxy.plane.path.forConnection(host, limits);
     if (this.#calls === undefined) socket.destroy();
-    else this.#calls.adopt(socket, host, refused);
+    else this.#calls.adopt(socket, host, refused, handler);
   }
 
   leases(): LeaseIdentifier[] {
@@ -82,6 +91,11 @@ export class ServiceProxy implements ProgramSummary {
     instances.setPause(key, id);
   }
 
+  /** See `LocalInstances.setLastResort`. */
+  setLastResort(local: InboundInstance, isLastResort: boolean): void {
+    this.running?.application.proxy.instances.setLastResort(local, isLastResort);
+  }
+
   openRequests(key: string): OpenRequest[] {
     return this.running?.application.proxy.instances.openRequests(key) ?? [];
   }
@@ -93,7 +107,12 @@ export class ServiceProxy implements ProgramSummary {
   }
 
   /** Drains and deregisters an instance. See `LocalInstances.withdraw`. */
-  async withdraw(key: string, drainMs: number, exited: AbortSignal): Promise<void> {
+  async withdraw(
+    key: string,
+    drainMs: number,
+    exited: AbortSignal,
+    linger: () => Promise<void>,
+  ): Promise<void> {
     let withdrawn: Promise<void> | undefined;
     await this.#changes.apply(() => {
       this.#instances.delete(key);
@@ -101,6 +120,7 @@ export class ServiceProxy implements ProgramSummary {
         key,
         Math.min(drainMs, this.config.drainDeadline),
         exited,
+        linger,
       );
     });
     await withdrawn;
@@ -129,6 +149,7 @@ export class ServiceProxy implements ProgramSummary {
           routesByConnection: true,
         });
         const { proxy, pools } = program.application;
+        proxy.plane.table.onWaiting = this.#onWaiting;
         await program.application.start(change);
         const calls = new ProxyListener({
           handler: proxy.plane.path,
@@ -153,6 +174,8 @@ export class ServiceProxy implements ProgramSummary {
 
 /** Keeps one proxy for each service that has containers on this host. */
 export class ServiceProxies {
+  /** Called when requests begin to wait in any proxy. */
+  onWaiting: (() => void) | undefined;
   readonly #configOf: (service: ServiceKey) => ProgramConfig;
   readonly #runtime: ProcessRuntime;
   readonly #proxies = new Map<ServiceKey, ServiceProxy>();
@@ -190,7 +213,8 @@ export class ServiceProxies {
         `an agent serves at most ${MAX_PROGRAMS} services; move ${service} to another host`,
       );
     const proxy =
-      this.#proxies.get(service) ?? new ServiceProxy(this.#configOf(service), this.#runtime);
+      this.#proxies.get(service) ??
+      new ServiceProxy(this.#configOf(service), this.#runtime, () => this.onWaiting?.());
     this.#proxies.set(service, proxy);
     this.#unusedSinceMs.delete(service);
     await proxy.open();

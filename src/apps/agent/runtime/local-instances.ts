@@ -17,7 +17,7 @@ import {
   type OutcomeCounts,
   REQUEST_OUTCOMES,
 } from "../../../shared/core/request-outcome.ts";
-import { PAUSE_LABEL } from "../../../shared/core/restart-hold.ts";
+import { PAUSE_LABEL, restartAnnouncement } from "../../../shared/core/restart-hold.ts";
 import {
   describeMismatch,
   type ProtocolMismatch,
@@ -143,6 +143,12 @@ export class LocalInstances {
     this.#relabel(served);
   }
 
+  /** Tells callers whether they should use a drained instance as a last resort, instead of holding their requests. */
+  setLastResort({ key, restartHoldMs }: InboundInstance, isLastResort: boolean): void {
+    const holdMs = restartHoldMs ?? this.#config().restartHold ?? 0;
+    if (holdMs > 0) this.#plane.announceRestart(key, restartAnnouncement(holdMs, isLastResort));
+  }
+
   /** Adds or removes the labels from which older replicas learn of protocol mismatches. */
   relabelMismatches(): void {
     if (this.#left !== undefined) return;
@@ -194,8 +200,14 @@ export class LocalInstances {
    * Drains and deregisters one instance, without delaying configuration changes. Later changes must not list the
    * instance until the returned promise has resolved.
    * @param exited aborts when the application has exited, which ends the drain
+   * @param linger runs between the drain and the deregistration, and must end when `exited` aborts
    */
-  async withdraw(key: string, drainMs: number, exited: AbortSignal): Promise<void> {
+  async withdraw(
+    key: string,
+    drainMs: number,
+    exited: AbortSignal,
+    linger?: () => Promise<void>,
+  ): Promise<void> {
     const served = this.#current.get(key);
     if (served === undefined) return;
     this.#current.delete(key);
@@ -208,6 +220,7 @@ export class LocalInstances {
       drain,
       new Promise((resolve) => exited.addEventListener("abort", resolve)),
     ]);
+    if (!exited.aborted) await linger?.();
     for (const one of this.#withKey(key)) {
       one.hasExited = exited.aborted;
       void this.#close(one);

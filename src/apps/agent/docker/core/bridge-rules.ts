@@ -8,7 +8,7 @@ export const RULES_TABLE = "weir_docker";
 export const DNS_PORT = 15_053;
 
 export interface Redirect {
-  /** The service address that containers call. */
+  /** The address that containers call. */
   readonly address: string;
   /** `undefined` for all ports that no other redirect names. */
   readonly port: number | undefined;
@@ -18,7 +18,7 @@ export interface Redirect {
 
 /** Builds the nftables script from validated addresses and numbers only, never from names. */
 export function bridgeRules(
-  { gateway, serviceRange }: BridgeSubnet,
+  { gateway, serviceRange, containerRange }: BridgeSubnet,
   redirects: readonly Redirect[],
 ): string {
   const specificFirst = [...redirects].sort((a, b) => (b.port ?? 0) - (a.port ?? 0));
@@ -26,6 +26,13 @@ export function bridgeRules(
     `table inet ${RULES_TABLE}`,
     `delete table inet ${RULES_TABLE}`,
     `table inet ${RULES_TABLE} {`,
+    // A firewall's chains lie between these two counters.
+    ...Object.entries({ arrived: -250, passed: 250 }).flatMap(([name, priority]) => [
+      `  counter ${name} {}`,
+      ...nftChain(name, `filter hook input priority ${priority}`, [
+        `ct state new ct status dnat iifname "${BRIDGE_NAME}" ip daddr { ${gateway}, ${serviceRange} } counter name "${name}"`,
+      ]),
+    ]),
     // This chain precedes Docker's rules (priority -100), which apply published ports to every local address.
     ...nftChain("calls", "nat hook prerouting priority -110", [
       `iifname != "${BRIDGE_NAME}" return`,
@@ -43,6 +50,9 @@ export function bridgeRules(
     ]),
     // Without this chain, host processes that listen on all addresses would answer at the service addresses.
     ...nftChain("unassigned", "filter hook input priority 0", [
+      ...["tcp reject with tcp reset", "udp reject"].map(
+        (verdict) => `ip daddr ${containerRange} ip daddr != ${gateway} meta l4proto ${verdict}`,
+      ),
       "ct status dnat return",
       // A call to the listener's own port number keeps its destination, so the kernel does not mark it as translated.
       ...redirects
@@ -54,7 +64,7 @@ export function bridgeRules(
       `ip daddr ${serviceRange} meta l4proto tcp reject with tcp reset`,
       `ip daddr ${serviceRange} meta l4proto udp reject`,
     ]),
-    // Docker drops packets between the bridge's containers, so a client with a container's own address would hang.
+    // Docker drops packets between the bridge's containers, so a call to a port that is not registered would hang.
     ...nftChain("direct", "filter hook forward priority -10", [
       `iifname "${BRIDGE_NAME}" oifname "${BRIDGE_NAME}" meta l4proto tcp reject with tcp reset`,
     ]),

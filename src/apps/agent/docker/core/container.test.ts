@@ -5,6 +5,7 @@ import { memberWarnings, missingLabelWarnings, spoofingWarnings } from "./contai
 
 test.each<[string, Partial<Container>, number[], number | "none" | "no stop"]>([
   ["SIGCONT is followed by the image's signal", { imageStopSignal: 3 }, [18], 3],
+  ["a label replaces the image's signal", { imageStopSignal: 3, labelledStopSignal: 2 }, [18], 2],
   ["SIGTERM follows if the image's signal is SIGCONT too", { imageStopSignal: 18 }, [18], 15],
   ["the image's signal is sent only once", {}, [18, 15], "none"],
   ["an ordinary stop signal needs no further signal", { stopSignal: 2 }, [2], "none"],
@@ -27,7 +28,7 @@ test.each<[string, Partial<Container>, number[], number | "none" | "no stop"]>([
   expect(stop).toEqual(
     owed === "no stop"
       ? undefined
-      : { drainUntilMs: 31_000, owedSignal: owed === "none" ? undefined : owed },
+      : { beganAtMs: 1_000, drainUntilMs: 31_000, owedSignal: owed === "none" ? undefined : owed },
   );
 });
 
@@ -62,11 +63,13 @@ test.each<[Partial<Container>, RegExp]>([
   expect(missingLabelWarnings(aContainer(changes)).join()).toMatch(expected);
 });
 
+const otherNetworks = [{ name: "default", address: "", aliases: [], isInternal: false }];
+
 test.each<[string, Partial<Container>, boolean]>([
   ["redis.weir", {}, false],
-  ["redis.weir", { hasOtherNetworks: true }, true],
+  ["redis.weir", { otherNetworks }, true],
   ["redis.weir", { dnsSearch: ["weir", "example.com"] }, true],
-  ["orders.shop.weir", { hasOtherNetworks: true }, false],
+  ["orders.shop.weir", { otherNetworks }, false],
   ["example.com.weir", { dnsOptions: ["ndots:2"] }, true],
 ])("%s from a container with %j may mean an outside name: %s", (name, changes, expected) => {
   expect(mayMeanOutsideName(aContainer(changes), name)).toBe(expected);

@@ -1,16 +1,29 @@
 export const LABEL_PREFIX = "weir.mesh/";
 
+export interface ContainerNetwork {
+  readonly name: string;
+  /** `""` while the container has none. */
+  readonly address: string;
+  /** The container's additional names on this network, in lower case. */
+  readonly aliases: readonly string[];
+  readonly isInternal: boolean;
+}
+
 /** What the agent knows about a container. Signals are numbers, and times are wall-clock times. */
 export interface Container {
   readonly id: string;
   readonly name: string;
+  /** The container's name, its Compose service and its aliases on the bridge, in lower case. */
+  readonly names: readonly string[];
+  /** The id of the container's first process on the host; 0 if the agent cannot see it. */
+  readonly pid: number;
   /** `running` includes paused containers. */
   readonly state: "created" | "running" | "exited";
   readonly startedAtMs: number;
   /** Docker's view of the container. A running container without a health check is `healthy`. */
   readonly health: "starting" | "healthy" | "unhealthy" | "paused";
   readonly isOnBridge: boolean;
-  readonly hasOtherNetworks: boolean;
+  readonly otherNetworks: readonly ContainerNetwork[];
   /** Whether the container runs in the network namespace of another container that is on the bridge. */
   readonly sharesBridgeAddress: boolean;
   /** Whether `docker compose run` has created the container, with a copy of its service's labels. */
@@ -20,6 +33,8 @@ export interface Container {
   /** The container's service in its Compose file, and the services in its `depends_on`. */
   readonly composeService: string | undefined;
   readonly dependsOn: readonly string[];
+  /** Whether Compose stops the container before it replaces a dependency. */
+  readonly stopsBeforeDependencies: boolean;
   /** When the container last got an address on the bridge, if the agent has seen that event. */
   readonly connectedAtMs?: number | undefined;
   /** The address on the bridge; `""` while the container has none. */
@@ -40,6 +55,8 @@ export interface Container {
   readonly dnsOptions: readonly string[];
   readonly stopSignal: number;
   readonly imageStopSignal: number;
+  /** The value of the label `stop-signal`, if it names a signal. */
+  readonly labelledStopSignal: number | undefined;
   /** The time between the stop signal and SIGKILL. */
   readonly graceMs: number;
 }
@@ -47,7 +64,8 @@ export interface Container {
 export type ContainerImage = Pick<Container, "labels" | "stopSignal">;
 
 /** What Docker's list of containers tells without an inspection. */
-export interface ListedContainer extends Pick<Container, "state" | "health" | "address"> {
+export interface ListedContainer
+  extends Pick<Container, "state" | "health" | "address" | "project"> {
   /** Whether the container has no Weir labels and cannot be on the bridge. */
   readonly isUnrelated: boolean;
 }
@@ -68,12 +86,12 @@ export function matchesListing(
  * SERVFAIL, because musl then tries neither the other search domains nor the name itself.
  */
 export function mayMeanOutsideName(
-  { hasOtherNetworks, dnsSearch, dnsOptions }: Container,
+  { otherNetworks, dnsSearch, dnsOptions }: Container,
   name: string,
 ): boolean {
   const typedDots = name.split(".").length - 2;
   if (dnsSearch.length > 1) return true;
-  return typedDots === 0 ? hasOtherNetworks : typedDots < ndotsOf(dnsOptions);
+  return typedDots === 0 ? otherNetworks.length > 0 : typedDots < ndotsOf(dnsOptions);
 }
 
 /** Returns the number of dots from which a resolver tries a name before its search domains. Docker's default is 0. */
@@ -96,23 +114,30 @@ export const SIGNAL = { kill: 9, term: 15, cont: 18 } as const;
 const KILL_MARGIN_MS = 5_000;
 
 export interface ContainerStop {
+  readonly beganAtMs: number;
   /** When the drain must end, so that the application keeps half of its grace period. */
   readonly drainUntilMs: number;
   /** The signal that the agent must send after the drain; `undefined` if the application has already got one. */
   readonly owedSignal: number | undefined;
 }
 
-/** Decides whether a container is stopping. Other signals, such as a SIGHUP for a reload, do not count. */
+/**
+ * Decides whether a container is stopping. Other signals, such as a SIGHUP for a reload, do not count.
+ * @param sent the signals that the agent has sent, which Docker may not report
+ */
 export function findStop(
   container: Container,
   signals: readonly SentSignal[],
   nowMs: number,
+  sent: readonly SentSignal[] = [],
 ): ContainerStop | undefined {
-  const { state, startedAtMs, stopSignal, imageStopSignal, graceMs } = container;
+  const { state, startedAtMs, stopSignal, labelledStopSignal, imageStopSignal, graceMs } =
+    container;
   const actualSignal =
-    [stopSignal, imageStopSignal].find((one) => one !== SIGNAL.cont) ?? SIGNAL.term;
+    [stopSignal, labelledStopSignal ?? imageStopSignal].find((one) => one !== SIGNAL.cont) ??
+    SIGNAL.term;
   const lifetimeMs = graceMs + KILL_MARGIN_MS;
-  const stops = signals.filter(
+  const stops = [...signals, ...sent].filter(
     ({ signal, atMs }) =>
       [stopSignal, actualSignal, SIGNAL.kill].includes(signal) &&
       atMs >= startedAtMs &&
@@ -121,6 +146,7 @@ export function findStop(
   const [first] = stops;
   if (state !== "running" || first === undefined) return undefined;
   return {
+    beganAtMs: first.atMs,
     drainUntilMs: first.atMs + graceMs / 2,
     owedSignal: stops.some(({ signal }) => signal === actualSignal || signal === SIGNAL.kill)
       ? undefined

@@ -90,7 +90,7 @@ test.skipIf(!IS_LINUX)(
   async () => {
     const subnet = parseBridgeSubnet(`127.254.${process.pid % 256}.0/24`) as BridgeSubnet;
     const programs: string[] = [];
-    const network = new HostNetwork(subnet, async (program) => void programs.push(program));
+    const network = new HostNetwork(subnet, async (program) => String(programs.push(program)));
     const checked = await listen(
       `${subnet.gateway}:${RULES_CHECK_PORT}`,
       { name: "", flag: "" },
@@ -99,8 +99,8 @@ test.skipIf(!IS_LINUX)(
     await network.ensure();
     await network.ensure();
     await checked.stop();
-    expect(programs.splice(0)).toEqual(["ip", "nft"]);
+    expect(programs.splice(0)).toEqual(["ip", "ip", "ip", "ip", "nft"]);
     await network.ensure();
-    expect(programs).toEqual(["ip", "nft"]);
+    expect(programs).toEqual(["ip", "ip", "ip", "ip", "nft"]);
   },
 );

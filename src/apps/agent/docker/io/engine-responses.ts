@@ -31,7 +31,16 @@ const tcpPorts = z
 
 const networkSettings = z.object({
   Networks: z
-    .record(z.string(), z.object({ IPAddress: z.string().nullish() }).nullable())
+    .record(
+      z.string(),
+      z
+        .object({
+          IPAddress: z.string().nullish(),
+          NetworkID: z.string().nullish(),
+          Aliases: texts,
+        })
+        .nullable(),
+    )
     .nullish(),
 });
 
@@ -54,12 +63,14 @@ export const containerSchema = z.object({
   State: z.object({
     Status: z.string(),
     StartedAt: z.string(),
+    Pid: z.number().nullish(),
     Health: z.object({ Status: z.string() }).nullish(),
   }),
   Config: z.object({
     Labels: textMap,
     ExposedPorts: tcpPorts,
     StopSignal: z.string().nullish(),
+    Hostname: z.string().nullish(),
     StopTimeout: z.number().nullish(),
   }),
   HostConfig: z.object({
@@ -71,6 +82,7 @@ export const containerSchema = z.object({
     Dns: texts,
     DnsSearch: texts,
     DnsOptions: texts,
+    Runtime: z.string().nullish(),
     NetworkMode: z.string().nullish(),
   }),
   NetworkSettings: networkSettings,
@@ -83,11 +95,12 @@ export const imageSchema = z
   .transform(
     ({ Config }): ContainerImage => ({
       labels: weirLabels(Config?.Labels ?? {}),
-      stopSignal: signalNumber(Config?.StopSignal),
+      stopSignal: signalNumber(Config?.StopSignal) ?? SIGNAL.term,
     }),
   );
 
 export const networkSchema = z.object({
+  Internal: z.boolean().nullish(),
   Options: textMap,
   IPAM: z.object({
     Config: z
@@ -106,6 +119,9 @@ export const eventSchema = z.object({
 export type EngineEvent = z.infer<typeof eventSchema>;
 
 const DEFAULT_GRACE_SECONDS = 10;
+
+/** With other runtimes, such as gVisor, the reported process is a sandbox and not the application. */
+const PLAIN_RUNTIME = /^(runc|crun|nvidia|io\.containerd\.runc\.v2)$/;
 
 function toContainerState(status: string): Container["state"] {
   if (status === "running" || status === "paused") return "running";
@@ -131,6 +147,7 @@ export function toListedContainer({
     state: toContainerState(State),
     health: toHealth(State, checked),
     address: endpoint?.IPAddress ?? "",
+    project: Labels["com.docker.compose.project"],
     isUnrelated:
       endpoint === undefined &&
       networkOwner(HostConfig?.NetworkMode) === undefined &&
@@ -143,34 +160,44 @@ function toHealth(status: string, checked: string | undefined): Container["healt
   return checked === "starting" || checked === "unhealthy" ? checked : "healthy";
 }
 
-/** @param owner the container whose network namespace this container uses */
+/**
+ * @param owner the container whose network namespace this container uses
+ * @param isInternal takes a network's id
+ */
 export function toContainer(
   { Id, Name, State, Config, HostConfig, NetworkSettings }: z.infer<typeof containerSchema>,
   image: ContainerImage | undefined,
   owner?: z.infer<typeof containerSchema>,
+  isInternal: (id: string) => boolean = () => false,
 ): Container {
   const endpoint = NetworkSettings.Networks?.[NETWORK_NAME];
   const state = toContainerState(State.Status);
   const graceSeconds = Config.StopTimeout ?? DEFAULT_GRACE_SECONDS;
+  const [name, compose] = [Name.replace(/^\//, ""), readComposeLabels(Config.Labels)];
+  const labels = weirLabels(Config.Labels);
+  const serviceNames = compose.isOneOff ? [] : [compose.composeService, Config.Hostname];
   return {
     id: Id,
-    name: Name.replace(/^\//, ""),
+    name,
+    names: toLowerCase([name, ...serviceNames, ...(endpoint?.Aliases ?? [])]),
+    pid: PLAIN_RUNTIME.test(HostConfig.Runtime ?? "") ? (State.Pid ?? 0) : 0,
     state,
     startedAtMs: Date.parse(State.StartedAt),
     health: toHealth(State.Status, State.Health?.Status),
     isOnBridge: endpoint !== undefined,
-    hasOtherNetworks: Object.keys(NetworkSettings.Networks ?? {}).some(
-      (name) => name !== NETWORK_NAME,
-    ),
+    otherNetworks: Object.entries(NetworkSettings.Networks ?? {})
+      .filter(([network]) => network !== NETWORK_NAME)
+      .map(([network, other]) => ({
+        name: network,
+        address: (state === "running" && other?.IPAddress) || "",
+        aliases: toLowerCase(other?.Aliases ?? []),
+        isInternal: isInternal(other?.NetworkID ?? ""),
+      })),
     sharesBridgeAddress:
       state === "running" && owner?.NetworkSettings.Networks?.[NETWORK_NAME] !== undefined,
-    project: Config.Labels["com.docker.compose.project"],
-    composeService: Config.Labels["com.docker.compose.service"],
-    // Each entry has the form SERVICE:CONDITION:RESTART.
-    dependsOn: Config.Labels["com.docker.compose.depends_on"]?.match(/(?<=^|,)[^:,]+/g) ?? [],
-    isOneOff: Config.Labels["com.docker.compose.oneoff"] === "True",
+    ...compose,
     address: (state === "running" && endpoint?.IPAddress) || "",
-    labels: weirLabels(Config.Labels),
+    labels,
     imageLabels: image?.labels,
     exposedPorts: Config.ExposedPorts,
     publishedPorts: HostConfig.PublishAllPorts ? Config.ExposedPorts : HostConfig.PortBindings,
@@ -180,11 +207,37 @@ export function toContainer(
     dnsServers: HostConfig.Dns,
     dnsSearch: HostConfig.DnsSearch,
     dnsOptions: HostConfig.DnsOptions,
-    stopSignal: signalNumber(Config.StopSignal),
+    stopSignal: signalNumber(Config.StopSignal) ?? SIGNAL.term,
+    labelledStopSignal: signalNumber(labels["stop-signal"]),
     imageStopSignal: image?.stopSignal ?? SIGNAL.term,
     graceMs:
       1_000 * (graceSeconds < 0 ? MAX_GRACE_SECONDS : Math.min(graceSeconds, MAX_GRACE_SECONDS)),
   };
+}
+
+type ComposeFields =
+  | "project"
+  | "composeService"
+  | "dependsOn"
+  | "stopsBeforeDependencies"
+  | "isOneOff";
+
+function readComposeLabels(labels: Container["labels"]): Pick<Container, ComposeFields> {
+  // Each entry has the form SERVICE:CONDITION:RESTART.
+  const dependencies = labels["com.docker.compose.depends_on"] ?? "";
+  // Compose 2.30 to 2.34 stop all dependents first, and later versions only those with `restart: true`.
+  const stopsAll = /^2\.3[0-4]\./.test(labels["com.docker.compose.version"] ?? "");
+  return {
+    project: labels["com.docker.compose.project"],
+    composeService: labels["com.docker.compose.service"],
+    dependsOn: dependencies.match(/(?<=^|,)[^:,]+/g) ?? [],
+    stopsBeforeDependencies: stopsAll ? dependencies !== "" : /:true(,|$)/.test(dependencies),
+    isOneOff: labels["com.docker.compose.oneoff"] === "True",
+  };
+}
+
+function toLowerCase(names: readonly (string | null | undefined)[]): string[] {
+  return names.flatMap((name) => name?.toLowerCase() || []);
 }
 
 function weirLabels(labels: Container["labels"]): Container["labels"] {
@@ -197,7 +250,7 @@ function capabilityName(name: string): string {
 }
 
 /** Docker accepts a number, or a name with or without `SIG`, such as `quit` or `SIGRTMIN+3`. */
-function signalNumber(text: string | null | undefined): number {
+function signalNumber(text: string | null | undefined): number | undefined {
   const [, name = "", offset = "0"] =
     /^(?:SIG)?(\w+)([+-]\d+)?$/.exec(text?.toUpperCase() ?? "") ?? [];
   const known: Readonly<Record<string, number>> = {
@@ -206,5 +259,6 @@ function signalNumber(text: string | null | undefined): number {
     SIGRTMIN: 34,
     SIGRTMAX: 64,
   };
-  return Number(name) || (known[`SIG${name}`] ?? SIGNAL.term) + Number(offset);
+  const number = Number(name) || (known[`SIG${name}`] ?? Number.NaN) + Number(offset);
+  return number >= 1 && number <= 64 ? number : undefined;
 }

@@ -1,4 +1,5 @@
 import { once, setMaxListeners } from "node:events";
+import { stat } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import type { z } from "zod";
 import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
@@ -63,7 +64,10 @@ export class DockerEngine {
   readonly #socketPath: string;
   readonly #closed = new AbortController();
   #images: ImageCache = new Map();
+  /** Whether each network is internal, by id. */
+  readonly #networks = new Map<string, boolean>();
   #prefix = "";
+  #isPodman = false;
 
   constructor(socketPath: string) {
     this.#socketPath = socketPath;
@@ -77,7 +81,9 @@ export class DockerEngine {
 
   /** Selects the newest API version that both sides know. Call it at each reconnection, because Docker may have been upgraded. */
   async negotiate(): Promise<void> {
-    const version = String((await this.#send("GET", "/_ping")).headers["api-version"] ?? "unknown");
+    const { headers } = await this.#send("GET", "/_ping");
+    this.#isPodman = "libpod-api-version" in headers;
+    const version = String(headers["api-version"] ?? "unknown");
     const minor = Number(/^1\.(\d+)$/.exec(version)?.[1] ?? 0);
     if (minor < VERSIONS.oldest)
       throw new MeshError(
@@ -110,7 +116,9 @@ export class DockerEngine {
       if (actual[name] !== value)
         throw new MeshError(
           "INVALID_ARGUMENT",
-          `the Docker network ${NETWORK_NAME} has ${name} ${actual[name] ?? "unset"}, but the agent needs ${value}; change --docker, or run: docker network rm ${NETWORK_NAME}`,
+          this.#isPodman
+            ? `the engine at ${this.#socketPath} is Podman, which cannot isolate the containers of a network; --docker needs Docker Engine`
+            : `the Docker network ${NETWORK_NAME} has ${name} ${actual[name] ?? "unset"}, but the agent needs ${value}; change --docker, or run: docker network rm ${NETWORK_NAME}`,
         );
   }
 
@@ -120,6 +128,7 @@ export class DockerEngine {
     const listed = await this.#read("/containers/json?all=true", containerListSchema, []);
     for (const { ImageID } of listed ?? []) unused.delete(ImageID);
     for (const id of unused) this.#images.delete(id);
+    this.#networks.clear();
     return new Map(listed?.map((one) => [one.Id, toListedContainer(one)]));
   }
 
@@ -133,7 +142,8 @@ export class DockerEngine {
       ownerId === undefined
         ? undefined
         : await this.#read(`/containers/${encodeURIComponent(ownerId)}/json`, containerSchema);
-    return toContainer(found, image, owner);
+    const internal = await this.#findInternalNetworks(found);
+    return toContainer(found, image, owner, (network) => internal.includes(network));
   }
 
   /** Sends a signal, unless the container is gone (404) or has exited (409). */
@@ -173,6 +183,23 @@ export class DockerEngine {
     this.#closed.abort();
   }
 
+  /** Only a warning depends on the result, so a failure does not fail the inspection. */
+  async #findInternalNetworks({
+    NetworkSettings,
+  }: z.infer<typeof containerSchema>): Promise<string[]> {
+    const { [NETWORK_NAME]: mesh, ...others } = NetworkSettings.Networks ?? {};
+    const internal: string[] = [];
+    for (const id of mesh ? Object.values(others).flatMap((one) => one?.NetworkID || []) : []) {
+      const isInternal =
+        this.#networks.get(id) ??
+        (await this.#read(`/networks/${id}`, networkSchema).catch(() => undefined))?.Internal ===
+          true;
+      this.#networks.set(id, isInternal);
+      if (isInternal) internal.push(id);
+    }
+    return internal;
+  }
+
   async #readImage(id: string): Promise<ContainerImage | undefined> {
     const image = await this.#read(`/images/${id}/json`, imageSchema);
     if (image !== undefined) this.#images.set(id, image);
@@ -210,10 +237,13 @@ export class DockerEngine {
       timeoutMs: TIMEOUT_MS,
       maxBodyBytes: MAX_BODY_BYTES,
       signal: this.#closed.signal,
-    }).catch((error: unknown) => {
-      throw this.#error(
-        `${errorMessage(error)}. Check that Docker runs, and that the agent may open its socket`,
-      );
+    }).catch(async (error: unknown) => {
+      // A mounted file outlives its name, and then has no links.
+      const advice =
+        (await stat(this.#socketPath).catch(() => undefined))?.nlink === 0
+          ? "Docker has removed the socket that is mounted into the agent's container; mount the socket's folder instead, and recreate the container"
+          : "Check that Docker runs, and that the agent may open its socket";
+      throw this.#error(`${errorMessage(error)}. ${advice}`);
     });
     if (response.status < 300 || tolerated.includes(response.status)) return response;
     const { message = "no reason given" } = Object(parseJsonOrUndefined(response.body.toString()));

@@ -5,14 +5,18 @@ import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
 import { RULES_CHECK_PORT } from "../../upstreams/core/capture-rules.ts";
 import { systemProgram } from "../../upstreams/io/capture.ts";
 import { bridgeRules, type Redirect, RULES_TABLE } from "../core/bridge-rules.ts";
+import { FirewallEvidence } from "../core/firewall-evidence.ts";
 import { BRIDGE_NAME, type BridgeSubnet } from "../core/subnet.ts";
 
-/** Runs a network tool. @throws MeshError if the tool fails */
+/** Runs a network tool. @returns its output @throws MeshError if the tool fails */
 export type NetworkTool = (
   program: "ip" | "nft",
   args: readonly string[],
   input?: string,
-) => Promise<void>;
+) => Promise<string>;
+
+/** An arbitrary number that other software is unlikely to use. */
+const ROUTING_TABLE = "15053";
 
 const CHECK_TIMEOUT_MS = 1_000;
 const TOOL_TIMEOUT_MS = 20_000;
@@ -23,8 +27,8 @@ export const runNetworkTool: NetworkTool = (program, args, input) =>
       systemProgram(program),
       args,
       { timeout: TOOL_TIMEOUT_MS },
-      (error, _, stderr) => {
-        if (error === null) return resolve();
+      (error, stdout, stderr) => {
+        if (error === null) return resolve(stdout);
         const why = stderr.trim().split("\n")[0] || error.message;
         reject(
           new MeshError(
@@ -44,6 +48,8 @@ export class HostNetwork {
   readonly #work = new SerialQueue();
   #wanted: string;
   #installed = "";
+  readonly #redirects = new Map<string, readonly Redirect[]>();
+  readonly #firewall = new FirewallEvidence();
 
   constructor(subnet: BridgeSubnet, run: NetworkTool) {
     this.#subnet = subnet;
@@ -57,14 +63,32 @@ export class HostNetwork {
       if (this.#installed === "" || !(await isInForce(this.#subnet))) {
         await this.#route("replace");
         this.#installed = "";
+        await this.#containerRoute("replace");
+        await this.#containerRule("del").catch(() => undefined);
+        await this.#containerRule("add");
       }
       await this.#install();
     });
   }
 
-  /** Replaces all redirects atomically. Open connections keep their destination. @throws MeshError */
-  redirect(redirects: readonly Redirect[]): Promise<void> {
-    this.#wanted = bridgeRules(this.#subnet, redirects);
+  /** @throws MeshError while a firewall drops the containers' calls */
+  async checkFirewall(): Promise<void> {
+    const counters = await this.#work
+      .run(() => this.#run("nft", ["reset", "counters", "table", "inet", RULES_TABLE]))
+      .catch(() => "");
+    if (this.#firewall.isDropping(counters))
+      throw new MeshError(
+        "UNREACHABLE",
+        `the host's firewall drops the containers' calls to the agent; allow input from ${BRIDGE_NAME}, for example with: ufw allow in on ${BRIDGE_NAME}`,
+      );
+  }
+
+  /** Replaces one kind of redirects atomically. Open connections keep their destination. @throws MeshError */
+  redirect(kind: "services" | "containers", redirects: readonly Redirect[]): Promise<void> {
+    this.#wanted = bridgeRules(
+      this.#subnet,
+      [...this.#redirects.set(kind, redirects).values()].flat(),
+    );
     return this.#work.run(() => this.#install());
   }
 
@@ -73,6 +97,8 @@ export class HostNetwork {
     await this.#work.run(() =>
       Promise.allSettled([
         this.#route("del"),
+        this.#containerRoute("del"),
+        this.#containerRule("del"),
         this.#run("nft", ["delete", "table", "inet", RULES_TABLE]),
       ]),
     );
@@ -85,17 +111,21 @@ export class HostNetwork {
   }
 
   /** With a local route, the host answers ARP requests for the service addresses, and the agent can bind them. */
-  #route(verb: "replace" | "del"): Promise<void> {
-    return this.#run("ip", [
-      "route",
-      verb,
-      "local",
-      this.#subnet.serviceRange,
-      "dev",
-      BRIDGE_NAME,
-      "table",
-      "local",
-    ]);
+  #route(
+    verb: "replace" | "del",
+    range = this.#subnet.serviceRange,
+    table = "local",
+  ): Promise<string> {
+    return this.#run("ip", ["route", verb, "local", range, "dev", BRIDGE_NAME, "table", table]);
+  }
+
+  /** Makes the host answer ARP requests for a replaced container's address too. The rule limits the route to the containers' packets. */
+  #containerRoute(verb: "replace" | "del"): Promise<string> {
+    return this.#route(verb, this.#subnet.containerRange, ROUTING_TABLE);
+  }
+
+  #containerRule(verb: "add" | "del"): Promise<string> {
+    return this.#run("ip", ["rule", verb, "iif", BRIDGE_NAME, "lookup", ROUTING_TABLE]);
   }
 }
 

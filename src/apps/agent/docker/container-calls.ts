@@ -1,0 +1,103 @@
+import type { Socket } from "node:net";
+import { resetSocket } from "../../../proxy/connections/reset-socket.ts";
+import type { LabelSubset } from "../../../routing/core/label-subset.ts";
+import { MESH_DOMAIN } from "../../../routing/core/match.ts";
+import { errorMessage } from "../../../shared/core/mesh-error.ts";
+import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import type { CalledAddress } from "./container-addresses.ts";
+import type { Containers } from "./containers.ts";
+import type { Container } from "./core/container.ts";
+import {
+  excludedProjects,
+  findAddressee,
+  type KnownContainer,
+  PROJECT_LABEL,
+} from "./core/projects.ts";
+import type { ContainerDependencies } from "./managed-container.ts";
+
+interface Dependencies extends Pick<ContainerDependencies, "clock" | "proxies"> {
+  readonly containers: Containers;
+  /** Resolves when the agent has read the existing containers. Calls and queries wait for it. */
+  readonly containersRead: Promise<void>;
+}
+
+interface CallTarget {
+  /** The mesh name and port. */
+  readonly host: string;
+  /** Returns the only instance that may take the next request. */
+  instance?(): string | undefined;
+}
+
+/** Hands each connection to the proxy of the calling container's service, which gives the call its identity. */
+export class ContainerCalls {
+  readonly #deps: Dependencies;
+  #subsets = new WeakMap<Container, Map<ServiceKey, LabelSubset | undefined>>();
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    deps.containers.observe(() => {
+      this.#subsets = new WeakMap();
+    });
+  }
+
+  async identify(address: string): Promise<KnownContainer | undefined> {
+    const { clock, containers, containersRead } = this.#deps;
+    const calledAtMs = clock.wallMs();
+    await containersRead;
+    return containers.callerAt(address, calledAtMs);
+  }
+
+  /** @param called a mesh name with a port, or a container's own address */
+  async serve(
+    socket: Socket,
+    called: string | CalledAddress,
+    refused: (why: string) => void,
+  ): Promise<void> {
+    const refuse = (why: string): void => {
+      refused(why);
+      resetSocket(socket);
+    };
+    const source = socket.remoteAddress ?? "";
+    const caller = await this.identify(source);
+    if (caller?.membership === undefined)
+      return refuse(`no container with valid Weir labels has the address ${source}`);
+    const target = typeof called === "string" ? { host: called } : this.#targetAt(called, caller);
+    if (target === undefined)
+      return refuse(
+        `${caller.container.name} has called a container of another project by its address; call SERVICE.NAMESPACE.${MESH_DOMAIN} instead`,
+      );
+    const proxy = await this.#deps.proxies.open(caller.membership.service).catch(errorMessage);
+    if (typeof proxy === "string") return refuse(proxy);
+    const subsetOf = (service: ServiceKey): LabelSubset | undefined =>
+      this.#subsetOf(caller.container, service);
+    proxy.serve(socket, target.host, refused, () => ({ instance: target.instance?.(), subsetOf }));
+  }
+
+  /** An address selects one of several replicas. The only or a stopping container stands for its service, so that deploys lose nothing. */
+  #targetAt({ address, port }: CalledAddress, caller: KnownContainer): CallTarget | undefined {
+    const { containers } = this.#deps;
+    const found = findAddressee(caller, port, containers.history.of(address), containers.known);
+    if (found?.membership === undefined) return undefined;
+    const { namespace, service } = splitServiceKey(found.membership.service);
+    const host = `${service}.${namespace}.${MESH_DOMAIN}:${port}`;
+    const replicas = containers.membersOf(found.membership.service);
+    const called = replicas.find(
+      ({ container }) => container.id === found.container.id && container.address === address,
+    );
+    const hasSibling = replicas.some((one) => one !== called && one.wantedInstance());
+    return hasSibling ? { host, instance: () => called?.wantedInstance()?.instance.id } : { host };
+  }
+
+  /** The result is cached, because each subset object has its own balancer. */
+  #subsetOf(caller: Container, service: ServiceKey): LabelSubset | undefined {
+    const subsets = this.#subsets.get(caller) ?? new Map<ServiceKey, LabelSubset | undefined>();
+    if (!subsets.has(service)) {
+      const without = excludedProjects(caller, service, this.#deps.containers.known).map(
+        (project) => ({ [PROJECT_LABEL]: project }),
+      );
+      const subset = without.length > 0 ? { labels: {}, without, keepsDraining: true } : undefined;
+      this.#subsets.set(caller, subsets.set(service, subset));
+    }
+    return subsets.get(service);
+  }
+}

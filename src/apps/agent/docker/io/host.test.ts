@@ -1,0 +1,55 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { expect, onTestFinished, test } from "vitest";
+import { FakeProc } from "../../../../../test/support/docker/fake-proc.ts";
+import { aContainer } from "../../../../../test/support/docker/recorded-container.ts";
+import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
+import { type BridgeSubnet, parseBridgeSubnet } from "../core/subnet.ts";
+import { readHostNameServers } from "./host-name-servers.ts";
+import { HostNetwork } from "./host-network.ts";
+import { HostProcesses } from "./host-processes.ts";
+
+test("a signal goes only to a process in the container's control group", async () => {
+  const child = spawn("sleep", ["60"]);
+  onTestFinished(() => void child.kill());
+  const [proc, container] = [new FakeProc(), aContainer({ pid: child.pid ?? 0 })];
+  const processes = new HostProcesses(proc.root);
+  proc.setProcess(container.pid, "another container", container.address);
+  expect(processes.signal(container, 9)).toBe(false);
+  proc.setProcess(container.pid, container.id, container.address);
+  expect(processes.signal(container, 15)).toBe(true);
+  expect(await once(child, "exit")).toEqual([null, "SIGTERM"]);
+});
+
+test.each(["../run/resolv.conf", "/var/run/resolv.conf"])(
+  "the host's DNS servers are read through the link %s",
+  (target) => {
+    const root = scratchFolder();
+    for (const folder of ["etc", "run"]) mkdirSync(`${root}/${folder}`);
+    symlinkSync(target, `${root}/etc/resolv.conf`);
+    writeFileSync(`${root}/run/resolv.conf`, "#nameserver 192.0.2.1\nnameserver  192.0.2.2\n");
+    expect(readHostNameServers(root)).toEqual(["192.0.2.2"]);
+  },
+);
+
+test("a firewall is reported from its first drops until calls pass again", async () => {
+  let listing = "";
+  const network = new HostNetwork(
+    parseBridgeSubnet("10.87.0.0/16") as BridgeSubnet,
+    async () => listing,
+  );
+  const isReported = (arrived: number, passed: number): Promise<boolean> => {
+    listing = `counter arrived {\n\tpackets ${arrived} bytes 0\n}\ncounter passed {\n\tpackets ${passed} bytes 0\n}`;
+    return network.checkFirewall().then(
+      () => false,
+      (error) => /ufw allow/.test(error.message),
+    );
+  };
+  expect([
+    await isReported(900, 895),
+    await isReported(4, 0),
+    await isReported(0, 0),
+    await isReported(1, 1),
+  ]).toEqual([false, true, true, false]);
+});

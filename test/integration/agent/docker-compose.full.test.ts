@@ -1,0 +1,96 @@
+import { describe, expect, test } from "vitest";
+import { postFrom } from "../../support/docker/container-calls.ts";
+import { aDockerHost } from "../../support/docker/docker-host.ts";
+import type { FakeContainer } from "../../support/docker/fake-engine.ts";
+import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+
+const AS_WEB = "spiffe://weir/ns/default/svc/web";
+
+function inProject(project: string, name: string, dependsOn = ""): Record<string, string> {
+  const labels = Object.entries({ project, service: name, depends_on: dependsOn });
+  return Object.fromEntries(labels.map(([key, value]) => [`com.docker.compose.${key}`, value]));
+}
+
+async function distinctAnswers(call: () => Promise<string>): Promise<string[]> {
+  return [...new Set(await Promise.all(Array.from({ length: 12 }, call)))].sort();
+}
+
+describe.skipIf(!IS_LINUX)("Compose projects under an agent with --docker", () => {
+  test("two projects with the same labels stay apart, by name and by address", async () => {
+    const { engine, web, run, call, redirected } = await aDockerHost();
+    const app = engine.container("app", 3, { service: "web", ...inProject("shop", "app") });
+    app.play("create", "start");
+    const own = await run("shop", 4, { labels: inProject("shop", "my_db") });
+    const other = await run("blog", 5, { labels: inProject("blog", "my_db") });
+    await waitUntil(async () => expect(await distinctAnswers(() => call(web))).toHaveLength(2));
+    const byAddress = (called: FakeContainer) => () => postFrom(app, redirected(called.address));
+    for (const send of [
+      () => call(app),
+      () => call(app, "my_db.weir"),
+      byAddress(own),
+      byAddress(other),
+    ])
+      expect(await distinctAnswers(send)).toEqual([`200 shop ${AS_WEB}`]);
+
+    own.play("exit");
+    await waitUntil(async () => expect(await call(app)).toMatch(/^503/));
+    await run("new", 6, { labels: inProject("shop", "my_db") });
+    await waitUntil(async () => expect(await byAddress(own)()).toBe(`200 new ${AS_WEB}`));
+  });
+
+  test("Docker's first health check is awaited only while another instance serves", async () => {
+    const { engine, port, serve, run, lists } = await aDockerHost();
+    const old = await run("old", 3);
+    await lists("old healthy");
+    const starting = engine.container("new", 4, { service: "orders", port: String(port) });
+    await serve(starting, port, (_, response) => response.end());
+    starting.play("create", "start");
+    await run("later", 5).then(async (later) => {
+      await lists("later healthy", "old healthy");
+      later.play("exit");
+    });
+    old.play("exit");
+    await lists("new healthy");
+    starting.play("unhealthy");
+    await lists("new unhealthy");
+  });
+
+  test("a container that ignores its stop signal keeps serving, and its replacement is still awaited", async () => {
+    const { web, run, call, lists } = await aDockerHost();
+    const old = await run("old", 3);
+    await lists("old healthy");
+    old.play("announceStop");
+    await waitUntil(() => expect(old.signals).toEqual([15]));
+    expect(await call(web)).toBe(`200 old ${AS_WEB}`);
+    old.play("exit");
+    await lists();
+    const held = call(web);
+    await run("new", 4);
+    expect([await held, old.signals]).toEqual([`200 new ${AS_WEB}`, [15]]);
+  });
+
+  test("a dependent that Compose stops first pauses its caller, until it is clear that no deploy follows", async () => {
+    const { cluster, web, run, call } = await aDockerHost();
+    const middle = await run("middle", 3, {
+      labels: {
+        service: "staging/orders",
+        ...inProject("shop", "middle", "db:service_started:true"),
+      },
+    });
+    const front = await run("front", 4, {
+      labels: inProject("shop", "front", "middle:service_started:false"),
+    });
+    await waitUntil(async () => expect(await call(front, "middle.weir")).toMatch(/^200 middle/));
+    const query = { namespace: "default", service: "orders", metadata: new Map() };
+    const isPaused = async () =>
+      (await cluster.api().registry.listInstances(query)).instances[0]?.instance.metadata.has(
+        "weir-pause",
+      );
+    middle.play("announceStop");
+    await waitUntil("the caller is paused", isPaused);
+    middle.play("exit");
+    await waitUntil(async () => expect(await isPaused()).toBe(false), { timeoutMs: 10_000 });
+    expect(await call(web)).toBe(`200 front ${AS_WEB}`);
+  });
+});

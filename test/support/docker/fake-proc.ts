@@ -1,0 +1,22 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { scratchFolder } from "../harness/scratch-folder.ts";
+
+/** A folder with the files of `/proc` that the Docker agent reads. */
+export class FakeProc {
+  readonly root = scratchFolder();
+
+  setProcess(pid: number, containerId: string, address: string): void {
+    this.#write(`${pid}/cgroup`, `0::/../docker-${containerId}.scope\n`);
+    this.#write(`${pid}/net/fib_trie`, `Local:\n     |-- ${address}\n        /32 host LOCAL\n`);
+  }
+
+  setInterfaces(...names: string[]): void {
+    this.#write("self/net/dev", names.map((name) => `${name}: 0 0\n`).join(""));
+  }
+
+  #write(path: string, text: string): void {
+    mkdirSync(dirname(join(this.root, path)), { recursive: true });
+    writeFileSync(join(this.root, path), text);
+  }
+}
