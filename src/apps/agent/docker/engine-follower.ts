@@ -63,6 +63,7 @@ export class EngineFollower {
   readonly #stopped = new AbortController();
   readonly #unseen: UnseenChanges;
   #problem: string | undefined;
+  #seesProcesses = false;
   /** Set while the agent may have missed events. */
   #stopVerifying: (() => void) | undefined;
 
@@ -253,7 +254,9 @@ export class EngineFollower {
   }
 
   #accept(container: Container, { connectedAtMs }: FollowedContainer): void {
-    const pid = this.#options.processes.isVisible(container) ? container.pid : 0;
+    // After one visible process, an invisible one has only just exited.
+    this.#seesProcesses ||= this.#options.processes.isVisible(container);
+    const pid = this.#seesProcesses ? container.pid : 0;
     if (this.#problem === undefined) this.#unseen.noteInSync();
     this.#claimAddress(container);
     this.#publish(container.id, { ...container, pid, connectedAtMs });

@@ -33,7 +33,7 @@ export function spoofingWarnings({
 
 /** Returns the settings with which a container that has joined would lose requests or bypass the mesh. */
 export function memberWarnings(
-  { dnsServers, dnsSearch, dnsOptions, stopSignal, publishedPorts }: Container,
+  { dnsServers, dnsSearch, dnsOptions, stopSignal, publishedPorts, pid }: Container,
   ports: readonly Port[],
   { gateway, isSecured }: { readonly gateway: string; readonly isSecured: boolean },
 ): string[] {
@@ -54,6 +54,10 @@ export function memberWarnings(
   if (isHttp && stopSignal !== SIGNAL.cont)
     warnings.push(
       "it gets its stop signal before it is drained, so a deploy can lose requests; set stop_signal: SIGCONT",
+    );
+  if (stopSignal === SIGNAL.cont && pid === 0)
+    warnings.push(
+      "the agent cannot see its process, so it is killed without its stop signal when Docker shuts down; give the agent's container pid: host",
     );
   for (const { port } of ports)
     if (isSecured && publishedPorts.includes(port))

@@ -45,9 +45,10 @@ test.each<[Partial<Container>, RegExp]>([
   [{ dnsOptions: [] }, /ndots:1/],
   [{ dnsOptions: ["ndots:1", "ndots:0"] }, /ndots:1/],
   [{ stopSignal: 15 }, /SIGCONT/],
+  [{ pid: 0 }, /pid: host/],
   [{ publishedPorts: [80] }, /port 80 is published/],
 ])("the warnings about a container with %j match %s", (changes, expected) => {
-  const container = aContainer({ dnsSearch: ["weir"], dnsOptions: ["ndots:1"], ...changes });
+  const container = aContainer({ dnsSearch: ["weir"], dnsOptions: ["ndots:1"], pid: 7, ...changes });
   const ofMember = memberWarnings(container, [{ name: "main", port: 80, protocol: "http1" }], {
     gateway: "10.87.0.1",
     isSecured: true,
