@@ -10,6 +10,7 @@ import type { SendResult } from "../control-plane/alarms/alarm-channel.ts";
 import type { Revision } from "../control-plane/resources/core/revision.ts";
 import type { BackupFolder } from "./backup/backup-folder.ts";
 import type { MethodCaller } from "./call/method-caller.ts";
+import type { ComposeHost } from "./compose/compose-host.ts";
 import type { LocalIdentityStore } from "./identity/local-identity.ts";
 import type { Systemd } from "./systemd/systemd.ts";
 
@@ -65,6 +66,7 @@ export interface CliContext {
   /** The resources in a file of a server's state directory. @throws MeshError */
   readPolicies(path: string): Promise<readonly Pick<Revision, "key" | "spec">[]>;
   backupFolder(path: string): Promise<BackupFolder>;
+  composeHost(): Promise<ComposeHost>;
   /** Fetches a page from an agent's admin port. @throws MeshError UNREACHABLE */
   agentPage(
     address: string,

@@ -207,6 +207,8 @@ const context: CliContext = {
     (await import("../control-plane/resources/io/file-store.ts")).readResourceFile(path),
   backupFolder: async (path) =>
     (await import("./backup/io/backup-folder.ts")).openBackupFolder(path),
+  composeHost: async () =>
+    (await import("./compose/io/local-host.ts")).createComposeHost(process.cwd(), originalEnvironment(process.env)),
   agentPage,
 };
 

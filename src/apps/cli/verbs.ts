@@ -276,6 +276,11 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly CliCommand[]>> = {
       load: async () => (await import("./mirror.ts")).defineMirror,
     },
     {
+      name: "compose",
+      description: "join a Docker Compose project to the mesh",
+      load: async () => (await import("./compose/compose.ts")).defineCompose,
+    },
+    {
       name: "inject",
       description: "add the agent as a sidecar to the pods in Kubernetes manifests",
       load: async () => (await import("./inject/inject.ts")).defineInject,

@@ -10,14 +10,15 @@ import { type CommandEffects, effectsOf } from "../../support/cli/command-effect
 import { commandTree, fullCommandParser } from "../../support/cli/command-tree.ts";
 import { wordsOf } from "../../support/cli/example-words.ts";
 import { FakeCheckProbe } from "../../support/cli/fake-check-probe.ts";
+import { FakeComposeHost } from "../../support/cli/fake-compose-host.ts";
 import { FakeControlPlaneApi } from "../../support/cli/fake-control-plane-api.ts";
 
-/** The commands with --config pass all flags to a settings schema, which has its own validation. */
+/** The programs with --config pass all flags to a settings schema, which has its own validation. */
 const COMMANDS: ReadonlyMap<string, Command> = new Map(
   commandTree(await fullCommandParser())
     .filter(
-      ({ commands, options }) =>
-        commands.length === 0 && options.every(({ long }) => long !== "--config"),
+      ({ commands, options, parent }) =>
+        commands.length === 0 && (parent?.name() === "compose" || options.every(({ long }) => long !== "--config")),
     )
     .map((command) => [commandPath(command).slice("weir ".length), command]),
 );
@@ -30,6 +31,7 @@ const SAMPLE_OF: Readonly<Record<string, string>> = {
   "--agent-resources": "limits: { cpu: 7 }",
   "--agent-volume": "none",
   "--pin": "none",
+  "--subnet": "10.7.0.0/16",
 };
 
 const GATEWAY = "{ gateway: edge, listen: '127.0.0.1:7', routes: [{ service: orders }] }";
@@ -37,7 +39,9 @@ const POD = "{ kind: Pod, metadata: { name: a }, spec: { containers: [{ name: a 
 
 /** The responses and fields for which a stand-in is not enough. */
 function responsesFor(path: string): Map<string, unknown> {
-  const text = path === "inject" ? POD : "{ kind: Policy, name: orders, spec: {} }";
+  const composeHost = new FakeComposeHost();
+  const documents: Record<string, string> = { inject: POD, "compose override": JSON.stringify(composeHost.project) };
+  const text = documents[path] ?? "{ kind: Policy, name: orders, spec: {} }";
   const page = {
     ...{ atMs: 0, latencyBoundsMs: [], services: [], sequence: 0, leftOut: 0, requests: [] },
     ...{ service: "", policy: "", hashOn: null, session: null, picks: 0, endpoints: [] },
@@ -47,6 +51,7 @@ function responsesFor(path: string): Map<string, unknown> {
     Object.entries({
       ...(path === "check" && { "connect()": new FakeControlPlaneApi() }),
       "checkProbe()": new FakeCheckProbe(),
+      "composeHost()": composeHost,
       "readDocuments()": [{ path: "file", text }],
       "readText()": Promise.resolve(
         path === "xds listeners" ? GATEWAY : "{ service: orders, balancing: random }",

@@ -1,3 +1,4 @@
+import type { ComposeHost } from "../../../src/apps/cli/compose/compose-host.ts";
 import type { CallStatus, MethodCall } from "../../../src/apps/cli/call/method-caller.ts";
 import type { CliContext } from "../../../src/apps/cli/context.ts";
 import type { LocalIdentityStore } from "../../../src/apps/cli/identity/local-identity.ts";
@@ -21,6 +22,7 @@ import { fakeNetwork } from "../client/fake-network.ts";
 import { FakeAttachSource, FakeLog, FakeWatchSource } from "../client/fake-streams.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 import { FakeCheckProbe } from "./fake-check-probe.ts";
+import { FakeComposeHost } from "./fake-compose-host.ts";
 import { FakeControlPlaneApi } from "./fake-control-plane-api.ts";
 
 // Load all commands in advance, so that a command waits only for promises during a test.
@@ -29,6 +31,7 @@ await Promise.all(CLI_COMMANDS.map(({ load }) => load()));
 /** A fake terminal, keyboard and control plane for CLI tests. */
 export class FakeCli {
   systemd: CliContext["systemd"] = { notify: undefined, unitSettings: async () => undefined };
+  composeHost: ComposeHost = new FakeComposeHost();
   kubernetes: KubernetesApi | undefined;
   readonly api = new FakeControlPlaneApi();
   /** Additional control planes, by address. */
@@ -166,6 +169,7 @@ export class FakeCli {
         })),
       readDocuments: () => Promise.reject(new Error("no files here")),
       backupFolder: () => Promise.reject(new Error("no folders here")),
+      composeHost: async () => this.composeHost,
       testAlarms: async () => this.alarmResults,
       agentPage: async (address, path, access) => {
         this.connected.push(address);

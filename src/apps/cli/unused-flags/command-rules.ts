@@ -117,6 +117,9 @@ export const COMMAND_RULES: Readonly<Record<string, readonly Rule[]>> = {
   backup: [NO_NAMESPACE],
   "ca rotate": [NO_NAMESPACE, OFFLINE],
   "ca status": [NO_NAMESPACE],
+  "compose override": [
+    { flags: ["--file", "--project-name"], when: has("config"), why: "with --config; pass it to `docker compose config` instead" },
+  ],
   explain: [ASKS_AGENT],
   get: [
     {

@@ -15,7 +15,7 @@ import { type Authority, DAY_MS, type TokenRecord } from "./authority.ts";
 export const MAX_TOKENS = 400;
 const MAX_TOKEN_CHARACTERS = 100 * 1024;
 
-const MAX_SERVICES = 16;
+export const MAX_SERVICES = 16;
 const MAX_USES = 1_000_000;
 const MAX_TTL_MS = 366 * DAY_MS;
 const REMEMBERED_KEYS = 16;
