@@ -208,7 +208,10 @@ const context: CliContext = {
   backupFolder: async (path) =>
     (await import("./backup/io/backup-folder.ts")).openBackupFolder(path),
   composeHost: async () =>
-    (await import("./compose/io/local-host.ts")).createComposeHost(process.cwd(), originalEnvironment(process.env)),
+    (await import("./compose/io/local-host.ts")).createComposeHost(
+      process.cwd(),
+      originalEnvironment(process.env),
+    ),
   agentPage,
 };
 

@@ -18,7 +18,8 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map(
   commandTree(await fullCommandParser())
     .filter(
       ({ commands, options, parent }) =>
-        commands.length === 0 && (parent?.name() === "compose" || options.every(({ long }) => long !== "--config")),
+        commands.length === 0 &&
+        (parent?.name() === "compose" || options.every(({ long }) => long !== "--config")),
     )
     .map((command) => [commandPath(command).slice("weir ".length), command]),
 );
@@ -40,7 +41,10 @@ const POD = "{ kind: Pod, metadata: { name: a }, spec: { containers: [{ name: a 
 /** The responses and fields for which a stand-in is not enough. */
 function responsesFor(path: string): Map<string, unknown> {
   const composeHost = new FakeComposeHost();
-  const documents: Record<string, string> = { inject: POD, "compose override": JSON.stringify(composeHost.project) };
+  const documents: Record<string, string> = {
+    inject: POD,
+    "compose override": JSON.stringify(composeHost.project),
+  };
   const text = documents[path] ?? "{ kind: Policy, name: orders, spec: {} }";
   const page = {
     ...{ atMs: 0, latencyBoundsMs: [], services: [], sequence: 0, leftOut: 0, requests: [] },

@@ -1,5 +1,5 @@
-import type { ComposeHost } from "../../../src/apps/cli/compose/compose-host.ts";
 import type { CallStatus, MethodCall } from "../../../src/apps/cli/call/method-caller.ts";
+import type { ComposeHost } from "../../../src/apps/cli/compose/compose-host.ts";
 import type { CliContext } from "../../../src/apps/cli/context.ts";
 import type { LocalIdentityStore } from "../../../src/apps/cli/identity/local-identity.ts";
 import { runCli } from "../../../src/apps/cli/programs/program.ts";

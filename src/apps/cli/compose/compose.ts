@@ -31,7 +31,9 @@ interface OverrideOptions extends DestinationOptions {
 export function defineCompose(command: Command, context: CliContext): void {
   const override = command
     .command("override")
-    .description("write a Compose override file that joins a project to the mesh, and report what changes")
+    .description(
+      "write a Compose override file that joins a project to the mesh, and report what changes",
+    )
     .option(
       "-f, --file <file>",
       "Compose file, as for `docker compose`; repeatable",
@@ -46,7 +48,10 @@ export function defineCompose(command: Command, context: CliContext): void {
       "--out <file>",
       "file to create, or `-` for standard output (default: compose.override.yaml beside the Compose file)",
     )
-    .option("-n, --namespace <name>", "namespace of the project's services (default: derived from the project name)")
+    .option(
+      "-n, --namespace <name>",
+      "namespace of the project's services (default: derived from the project name)",
+    )
     .option("--subnet <cidr>", "subnet that was passed to `weir agent --docker`", "10.87.0.0/16")
     .option(
       "--mesh-only",
@@ -61,7 +66,11 @@ async function writeOverride(context: CliContext, options: OverrideOptions): Pro
   if (config === undefined && options.file?.includes("-"))
     throw new UsageError("--file cannot read standard input; use --config -");
   const host = await context.composeHost();
-  const destination = chooseDestination(host, context.env, config === undefined ? options : { out });
+  const destination = chooseDestination(
+    host,
+    context.env,
+    config === undefined ? options : { out },
+  );
   const project = parseProject(
     await (config === undefined ? runComposeConfig(host, options) : readConfig(context, config)),
   );
@@ -87,19 +96,27 @@ async function writeOverride(context: CliContext, options: OverrideOptions): Pro
       override: text,
     });
   if (destination.path === undefined) context.terminal.out(text);
-  for (const line of reportLines(plan, findings, destination)) context.terminal.say(printable(line));
+  for (const line of reportLines(plan, findings, destination))
+    context.terminal.say(printable(line));
 }
 
 function planOptionsOf({ namespace, subnet, meshOnly }: OverrideOptions): PlanOptions {
   if (namespace !== undefined && !isName(namespace))
-    throw new UsageError("--namespace must be 1 to 63 lower-case letters, digits and inner hyphens");
+    throw new UsageError(
+      "--namespace must be 1 to 63 lower-case letters, digits and inner hyphens",
+    );
   const agentAddress = parseBridgeSubnet(subnet)?.gateway;
   if (agentAddress === undefined)
-    throw new UsageError("--subnet must be an IPv4 network with a prefix of 16 to 24 bits, like 10.87.0.0/16");
+    throw new UsageError(
+      "--subnet must be an IPv4 network with a prefix of 16 to 24 bits, like 10.87.0.0/16",
+    );
   return { namespace, agentAddress, isMeshOnly: meshOnly === true };
 }
 
-async function runComposeConfig(host: ComposeHost, { file = [], projectName }: OverrideOptions): Promise<string> {
+async function runComposeConfig(
+  host: ComposeHost,
+  { file = [], projectName }: OverrideOptions,
+): Promise<string> {
   const { isOk, stdout, stderr } = await host.docker([
     "compose",
     ...file.flatMap((path) => ["-f", path]),
@@ -114,6 +131,7 @@ async function runComposeConfig(host: ComposeHost, { file = [], projectName }: O
 
 async function readConfig(context: CliContext, path: string): Promise<string> {
   const [document, ...others] = await context.readDocuments(path, MAX_CONFIG_MIB);
-  if (document === undefined || others.length > 0) throw new UsageError("--config must name one file");
+  if (document === undefined || others.length > 0)
+    throw new UsageError("--config must name one file");
   return document.text;
 }

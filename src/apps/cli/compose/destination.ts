@@ -37,9 +37,10 @@ export function chooseDestination(
   const shown = (path: string): string => shellWord(relative(host.workingFolder, absolute(path)));
   const named = (file ?? filesInEnvironment(host, env))?.map(absolute);
   const loaded = named ?? discoverFiles(host, host.workingFolder);
+  const [base = absolute("compose.yaml"), ...others] = loaded;
   const compose = `docker compose${projectName ? ` -p ${shellWord(projectName)}` : ""}`;
   const upWith = (path: string): string => {
-    const files = [...(loaded.length > 0 ? loaded : ["compose.yaml"]), path];
+    const files = [base, ...others, path];
     return `${compose} ${files.map((one) => `-f ${shown(one)}`).join(" ")} up -d`;
   };
   if (out === "-") return { path: undefined, upCommand: upWith(SUGGESTED_NAME) };
@@ -49,14 +50,13 @@ export function chooseDestination(
     new UsageError(
       `${problem}. Use --out ${other} for another file, or --out - for standard output, and name that file last in every Compose command: ${upWith(other)}`,
     );
-  const [base] = loaded;
-  const folder = base === undefined ? host.workingFolder : dirname(base);
+  const folder = dirname(base);
   const path = out === undefined ? join(folder, "compose.override.yaml") : absolute(out);
   const rivals = [BASE_NAMES, OVERRIDE_NAMES].find((names) => names.includes(basename(path)));
   const existing = firstExisting(host, dirname(path), rivals ?? [basename(path)]);
   if (existing !== undefined)
     throw refusal(`${shown(existing)} exists, and Weir never replaces or hides a file`);
-  if (out === undefined && base === undefined) throw refusal("this folder has no Compose file");
+  if (out === undefined && loaded.length === 0) throw refusal("this folder has no Compose file");
   // An override for other files would be merged into the folder's default project.
   if (out === undefined && (loaded.length > 1 || base !== firstExisting(host, folder, BASE_NAMES)))
     throw refusal("Compose loads no override by itself for the files in -f or COMPOSE_FILE");
@@ -67,7 +67,8 @@ export function chooseDestination(
 function filesInEnvironment(host: ComposeHost, env: CliContext["env"]): string[] | undefined {
   const dotEnv = host.readOptional(join(host.workingFolder, ".env"));
   const read = (name: string): string | undefined =>
-    env[name] ?? new RegExp(`^ *(?:export +)?${name} *[=:] *["']?([^"'#\r\n]*)`, "m").exec(dotEnv)?.[1]?.trim();
+    env[name] ??
+    new RegExp(`^ *(?:export +)?${name} *[=:] *["']?([^"'#\r\n]*)`, "m").exec(dotEnv)?.[1]?.trim();
   const files = read("COMPOSE_FILE");
   return files ? files.split(read("COMPOSE_PATH_SEPARATOR") || ":") : undefined;
 }
@@ -79,7 +80,11 @@ function discoverFiles(host: ComposeHost, folder: string): string[] {
   return dirname(folder) === folder ? [] : discoverFiles(host, dirname(folder));
 }
 
-function firstExisting(host: ComposeHost, folder: string, names: readonly string[]): string | undefined {
+function firstExisting(
+  host: ComposeHost,
+  folder: string,
+  names: readonly string[],
+): string | undefined {
   return names.map((name) => join(folder, name)).find((path) => host.exists(path));
 }
 

@@ -17,7 +17,10 @@ const inspectionSchema = z.tuple([
 ]);
 
 /** Only reads: no image is pulled or built. A host without Docker has no images. */
-export async function gatherHostFacts(host: ComposeHost, { services }: Project): Promise<HostFacts> {
+export async function gatherHostFacts(
+  host: ComposeHost,
+  { services }: Project,
+): Promise<HostFacts> {
   const engine = await host.docker(["version", "--format", "{{.Server.Version}}"]);
   const images = new Map<string, Image>();
   for (const name of new Set(engine.isOk ? services.map(({ image }) => image) : [])) {

@@ -19,7 +19,9 @@ const serviceSchema = z.object({
   expose: z.array(z.union([z.string(), z.number()])).default([]),
   ports: z.array(z.object({ target: z.number(), protocol: z.string().default("tcp") })).default([]),
   network_mode: z.string().optional(),
-  networks: z.record(z.string(), z.looseObject({ aliases: words.optional() }).nullable()).optional(),
+  networks: z
+    .record(z.string(), z.looseObject({ aliases: words.optional() }).nullable())
+    .optional(),
   links: words.default([]),
   labels: z.record(z.string(), z.unknown()).default({}),
   dns: words.default([]),
@@ -97,7 +99,10 @@ function toService(name: string, json: ServiceJson, project: ProjectJson): Servi
   };
 }
 
-function toAttachments({ networks = { default: null } }: ServiceJson, project: ProjectJson): Attachment[] {
+function toAttachments(
+  { networks = { default: null } }: ServiceJson,
+  project: ProjectJson,
+): Attachment[] {
   return Object.entries(networks).map(([key, settings]) => {
     const scopedName = `${project.name}_${key}`;
     const { name = scopedName, driver = "bridge", ...network } = project.networks[key] ?? {};

@@ -458,8 +458,14 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "weir compose": [["Join the Compose project in this directory", "weir compose override"]],
   "weir compose override": [
     ["Write compose.override.yaml for the project in this directory", "weir compose override"],
-    ["Write another file, because the project already has an override", "weir compose override --out compose.weir.yaml"],
-    ["Print the override for a saved configuration, without running Compose", "weir compose override --config project.json --out -"],
+    [
+      "Write another file, because the project already has an override",
+      "weir compose override --out compose.weir.yaml",
+    ],
+    [
+      "Print the override for a saved configuration, without running Compose",
+      "weir compose override --config project.json --out -",
+    ],
   ],
   "weir inject": [
     [

@@ -118,7 +118,11 @@ export const COMMAND_RULES: Readonly<Record<string, readonly Rule[]>> = {
   "ca rotate": [NO_NAMESPACE, OFFLINE],
   "ca status": [NO_NAMESPACE],
   "compose override": [
-    { flags: ["--file", "--project-name"], when: has("config"), why: "with --config; pass it to `docker compose config` instead" },
+    {
+      flags: ["--file", "--project-name"],
+      when: has("config"),
+      why: "with --config; pass it to `docker compose config` instead",
+    },
   ],
   explain: [ASKS_AGENT],
   get: [

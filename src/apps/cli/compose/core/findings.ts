@@ -12,7 +12,7 @@ export interface Finding {
   readonly message: string;
 }
 
-export interface ServiceLimits {
+interface ServiceLimits {
   readonly perToken: number;
   readonly perAgent: number;
 }
@@ -32,7 +32,9 @@ const EXCLUSIONS: Readonly<Record<Exclusion, string>> = {
 export function findingsOf(plan: Plan, limits: ServiceLimits): Finding[] {
   const excluded = Object.entries(EXCLUSIONS).map(([id, message]) => ({
     id,
-    services: plan.project.services.filter((one) => exclusionOf(one) === id).map(({ name }) => name),
+    services: plan.project.services
+      .filter((one) => exclusionOf(one) === id)
+      .map(({ name }) => name),
     message,
   }));
   const rules = [
@@ -52,45 +54,87 @@ export function findingsOf(plan: Plan, limits: ServiceLimits): Finding[] {
 
 function hostRules({ host, members }: Plan, { perToken, perAgent }: ServiceLimits): Rule[] {
   return [
-    ["firewall", () => host.isUfwEnabled,
-      `ufw is enabled, and drops calls to the agent unless you run: sudo ufw allow in on ${BRIDGE_NAME}`],
-    ["agent-limit", () => members.length > perAgent,
-      `An agent serves at most ${perAgent} services on its host. Remove at least ${members.length - perAgent} from the override.`],
-    ["token-limit", () => members.length > perToken,
-      `A token covers at most ${perToken} services. In a secured mesh, list the others with their own tokens under programs in the agent's settings.`],
-    ["image-missing", ({ service }) => !host.images.has(service.image),
-      "The image is missing or Docker is out of reach, so ports may be missing too. Check weir.mesh/port, or pull or build the image and write the override again."],
+    [
+      "firewall",
+      () => host.isUfwEnabled,
+      `ufw is enabled, and drops calls to the agent unless you run: sudo ufw allow in on ${BRIDGE_NAME}`,
+    ],
+    [
+      "agent-limit",
+      () => members.length > perAgent,
+      `An agent serves at most ${perAgent} services on its host. Remove at least ${members.length - perAgent} from the override.`,
+    ],
+    [
+      "token-limit",
+      () => members.length > perToken,
+      `A token covers at most ${perToken} services. In a secured mesh, list the others with their own tokens under programs in the agent's settings.`,
+    ],
+    [
+      "image-missing",
+      ({ service }) => !host.images.has(service.image),
+      "The image is missing or Docker is out of reach, so ports may be missing too. Check weir.mesh/port, or pull or build the image and write the override again.",
+    ],
   ];
 }
 
 function portRules({ isMeshOnly }: Plan): Rule[] {
   const direct = 'so "weir.mesh/port: none" lets callers connect directly';
   return [
-    ["port-unknown", ({ whyNone }) => whyNone === "unknown",
-      `No port was found, so incoming calls ${isMeshOnly ? "fail without a shared network" : "bypass the mesh"}. For a server, replace "weir.mesh/port: none" with all its ports, and add "weir.mesh/protocol: tcp" unless they are HTTP.`],
-    ["udp-ports", ({ whyNone }) => whyNone === "udp",
-      `Weir does not carry UDP, ${direct}. If no container calls the UDP ports, list the TCP ports there, and set weir.mesh/protocol.`],
-    ["too-many-ports", ({ whyNone }) => whyNone === "too-many",
-      `Weir registers at most ${MAX_PORTS} ports, ${direct}. If containers call fewer, list them there, and set weir.mesh/protocol.`],
-    ["shared-namespace", ({ whyNone }) => whyNone === "guests",
-      `Another service shares this address and identity through network_mode, ${direct}. To change that, list the ports of both there, and set weir.mesh/protocol.`],
-    ["protocol-unknown", ({ ports }) => ports.some((one) => one.isProtocolUnknown),
-      'Ports without evidence of HTTP are tcp, which is balanced per connection. For an HTTP server, change weir.mesh/protocol to http1, and add "stop_signal: SIGCONT" to drain it before it stops.'],
+    [
+      "port-unknown",
+      ({ whyNone }) => whyNone === "unknown",
+      `No port was found, so incoming calls ${isMeshOnly ? "fail without a shared network" : "bypass the mesh"}. For a server, replace "weir.mesh/port: none" with all its ports, and add "weir.mesh/protocol: tcp" unless they are HTTP.`,
+    ],
+    [
+      "udp-ports",
+      ({ whyNone }) => whyNone === "udp",
+      `Weir does not carry UDP, ${direct}. If no container calls the UDP ports, list the TCP ports there, and set weir.mesh/protocol.`,
+    ],
+    [
+      "too-many-ports",
+      ({ whyNone }) => whyNone === "too-many",
+      `Weir registers at most ${MAX_PORTS} ports, ${direct}. If containers call fewer, list them there, and set weir.mesh/protocol.`,
+    ],
+    [
+      "shared-namespace",
+      ({ whyNone }) => whyNone === "guests",
+      `Another service shares this address and identity through network_mode, ${direct}. To change that, list the ports of both there, and set weir.mesh/protocol.`,
+    ],
+    [
+      "protocol-unknown",
+      ({ ports }) => ports.some((one) => one.isProtocolUnknown),
+      'Ports without evidence of HTTP are tcp, which is balanced per connection. For an HTTP server, change weir.mesh/protocol to http1, and add "stop_signal: SIGCONT" to drain it before it stops.',
+    ],
   ];
 }
 
 function nameRules({ host, isMeshOnly }: Plan): Rule[] {
   return [
-    ["own-dns", ({ service }) => service.dnsServers.length > 0,
-      "The agent comes before your dns servers, and asks the host's servers for outside names. Make sure that the host resolves your private names, or list them in extra_hosts."],
-    ["host-search-domains", ({ service }) => host.searchDomains.length > 0 && service.dnsSearch.length === 0,
-      `The host's search domains (${host.searchDomains.join(", ")}) no longer apply. If short names depend on them, append them to dns_search.`],
-    ["link-aliases", ({ service }) => service.links.some((link) => /^(.+):(?!\1$)/.test(link)),
-      "The agent does not know the aliases in links, so calls to them can bypass the mesh. Call the service's name or a network alias."],
-    ["network-order", ({ prefersMesh }) => prefersMesh && !host.hasGatewayPriority,
-      `Docker prefers ${NETWORK_NAME} to internal networks and to names that sort after it, for the default route and its own DNS answers. Those answers need the agent, and can name another project's container. Give the network an earlier name, or set "gw_priority: -1" on ${NETWORK_NAME} (Docker 28, Compose 2.33.1).`],
-    ["pre-start-hooks", ({ service }) => isMeshOnly && service.hasPreStartHooks,
-      "pre_start hooks cannot call through the mesh, so their networks stay despite --mesh-only. Run each hook as a service to remove them."],
+    [
+      "own-dns",
+      ({ service }) => service.dnsServers.length > 0,
+      "The agent comes before your dns servers, and asks the host's servers for outside names. Make sure that the host resolves your private names, or list them in extra_hosts.",
+    ],
+    [
+      "host-search-domains",
+      ({ service }) => host.searchDomains.length > 0 && service.dnsSearch.length === 0,
+      `The host's search domains (${host.searchDomains.join(", ")}) no longer apply. If short names depend on them, append them to dns_search.`,
+    ],
+    [
+      "link-aliases",
+      ({ service }) => service.links.some((link) => /^(.+):(?!\1$)/.test(link)),
+      "The agent does not know the aliases in links, so calls to them can bypass the mesh. Call the service's name or a network alias.",
+    ],
+    [
+      "network-order",
+      ({ prefersMesh }) => prefersMesh && !host.hasGatewayPriority,
+      `Docker prefers ${NETWORK_NAME} to internal networks and to names that sort after it, for the default route and its own DNS answers. Those answers need the agent, and can name another project's container. Give the network an earlier name, or set "gw_priority: -1" on ${NETWORK_NAME} (Docker 28, Compose 2.33.1).`,
+    ],
+    [
+      "pre-start-hooks",
+      ({ service }) => isMeshOnly && service.hasPreStartHooks,
+      "pre_start hooks cannot call through the mesh, so their networks stay despite --mesh-only. Run each hook as a service to remove them.",
+    ],
   ];
 }
 
@@ -99,34 +143,67 @@ function accessRules({ members, namespace, project, isMeshOnly }: Plan): Rule[] 
     a.ports.length + b.ports.length > 0 &&
     sharedNetworks(a.service.networks, b.service.networks).length === 0;
   const pairs = members.flatMap((a, i) =>
-    members.slice(i + 1).filter((b) => isNewPair(a, b)).map((b) => `${a.service.name} and ${b.service.name}`),
+    members
+      .slice(i + 1)
+      .filter((b) => isNewPair(a, b))
+      .map((b) => `${a.service.name} and ${b.service.name}`),
   );
   const more = pairs.length > MAX_NAMED_PAIRS ? `, and ${pairs.length - MAX_NAMED_PAIRS} more` : "";
   const sharesNetwork = ({ service, keptNetworks }: Member): boolean =>
     keptNetworks.some(({ isExternal }) => isExternal) ||
-    project.services.some((one) => one !== service && sharedNetworks(keptNetworks, one.networks).length > 0);
+    project.services.some(
+      (one) => one !== service && sharedNetworks(keptNetworks, one.networks).length > 0,
+    );
   const remedy = "Access rules in a secured mesh can forbid that.";
   return [
-    ["networks-joined", (member) => members.some((other) => isNewPair(member, other)),
-      `These pairs shared no network, and can now call each other's ports: ${pairs.slice(0, MAX_NAMED_PAIRS).join(", ")}${more}. ${remedy}`],
-    ["other-projects", ({ ports }) => ports.length > 0,
-      `Other projects in the mesh can now call NAME.${namespace}.weir. ${remedy}`],
-    ["shared-networks", sharesNetwork,
-      `Direct connections on shared networks bypass access rules. ${isMeshOnly ? "The remaining networks have traffic that the mesh cannot carry." : "--mesh-only removes the networks that the mesh can replace."}`],
-    ["published-ports", ({ service }) => service.publishesPorts, "Published ports bypass access rules."],
-    ["address-spoofing",
-      ({ service }) => service.needsRawSockets || service.hasNetAdmin || guestsOf(service, project).length > 0,
-      "A container that keeps NET_RAW or NET_ADMIN can use another container's identity. Check privileged, cap_add, and the services that share its network_mode."],
+    [
+      "networks-joined",
+      (member) => members.some((other) => isNewPair(member, other)),
+      `These pairs shared no network, and can now call each other's ports: ${pairs.slice(0, MAX_NAMED_PAIRS).join(", ")}${more}. ${remedy}`,
+    ],
+    [
+      "other-projects",
+      ({ ports }) => ports.length > 0,
+      `Other projects in the mesh can now call NAME.${namespace}.weir. ${remedy}`,
+    ],
+    [
+      "shared-networks",
+      sharesNetwork,
+      `Direct connections on shared networks bypass access rules. ${isMeshOnly ? "The remaining networks have traffic that the mesh cannot carry." : "--mesh-only removes the networks that the mesh can replace."}`,
+    ],
+    [
+      "published-ports",
+      ({ service }) => service.publishesPorts,
+      "Published ports bypass access rules.",
+    ],
+    [
+      "address-spoofing",
+      ({ service }) =>
+        service.needsRawSockets || service.hasNetAdmin || guestsOf(service, project).length > 0,
+      "A container that keeps NET_RAW or NET_ADMIN can use another container's identity. Check privileged, cap_add, and the services that share its network_mode.",
+    ],
   ];
 }
 
 const BEHAVIOUR_RULES: readonly Rule[] = [
-  ["net-raw-dropped", ({ service }) => !service.needsRawSockets,
-    "NET_RAW is dropped, so tcpdump and some builds of ping fail."],
-  ["outside-names", ({ service }) => service.dnsServers.length === 0,
-    "While the agent is down, outside names resolve only if you add a second server to dns."],
-  ["http-timeout", ({ ports }) => ports.some(({ protocol }) => protocol === "http1"),
-    "By default, HTTP calls through the mesh fail with 504 unless the response begins within 15 s. A Route can raise the timeout."],
-  ["stop-signal", ({ drainsBeforeStop }) => drainsBeforeStop,
-    '"stop_signal: SIGCONT" lets the agent drain a container and then send the real signal. While the agent is down, Docker kills the container after its grace period instead. Remove the line where a clean exit matters more.'],
+  [
+    "net-raw-dropped",
+    ({ service }) => !service.needsRawSockets,
+    "NET_RAW is dropped, so tcpdump and some builds of ping fail.",
+  ],
+  [
+    "outside-names",
+    ({ service }) => service.dnsServers.length === 0,
+    "While the agent is down, outside names resolve only if you add a second server to dns.",
+  ],
+  [
+    "http-timeout",
+    ({ ports }) => ports.some(({ protocol }) => protocol === "http1"),
+    "By default, HTTP calls through the mesh fail with 504 unless the response begins within 15 s. A Route can raise the timeout.",
+  ],
+  [
+    "stop-signal",
+    ({ drainsBeforeStop }) => drainsBeforeStop,
+    '"stop_signal: SIGCONT" lets the agent drain a container and then send the real signal. While the agent is down, Docker kills the container after its grace period instead. Remove the line where a clean exit matters more.',
+  ],
 ];

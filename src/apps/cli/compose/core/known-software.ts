@@ -25,6 +25,13 @@ const DATA_STORES: readonly (readonly [RegExp, readonly number[]])[] = [
   [/^solr$/, [8983]],
 ];
 
+/** Sentinel runs from the image of Redis, which exposes another port. */
+export const SENTINEL_PORT = 26_379;
+
+/** Programs in a data store's image whose `-p` is another server's port, or a password. */
+export const STORE_CLIENT: RegExp =
+  /(-cli|psql|pg_\w+|mysql|mongo|cqlsh|mongosh|-shell|admin|dump|restore|import) /;
+
 /** Ports of TLS, mail, databases, brokers and gRPC. The URLs of some begin with `http://` nevertheless. */
 export const TCP_PORTS: readonly number[] = [
   443, 8443, 25, 465, 587, 1433, 1521, 1883, 2379, 3306, 4222, 4317, 5432, 5672, 6379, 9092, 9200,

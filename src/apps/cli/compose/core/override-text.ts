@@ -55,7 +55,9 @@ function labelsOf({ label, ports, drainsBeforeStop, service }: Member): Record<s
     "stop-signal": isSignalReplaced ? service.stopSignal : undefined,
   };
   return Object.fromEntries(
-    Object.entries(labels).flatMap(([name, value]) => (value ? [[LABEL_PREFIX + name, value]] : [])),
+    Object.entries(labels).flatMap(([name, value]) =>
+      value ? [[LABEL_PREFIX + name, value]] : [],
+    ),
   );
 }
 

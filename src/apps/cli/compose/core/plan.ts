@@ -2,7 +2,13 @@ import { LABEL_PREFIX } from "../../../agent/docker/core/container.ts";
 import { NETWORK_NAME } from "../../../agent/docker/core/subnet.ts";
 import { meshNameOf, namespaceOfProject } from "./names.ts";
 import { choosePorts, type PortChoice } from "./ports.ts";
-import { type Attachment, type HostFacts, type Project, type Service, sharedNetworks } from "./project.ts";
+import {
+  type Attachment,
+  type HostFacts,
+  type Project,
+  type Service,
+  sharedNetworks,
+} from "./project.ts";
 
 export interface PlanOptions {
   readonly namespace: string | undefined;
@@ -55,7 +61,12 @@ export function planOverride(project: Project, host: HostFacts, options: PlanOpt
   return { ...options, namespace, project, host, members };
 }
 
-export function exclusionOf({ labelNames, networks, networkMode, isProvider }: Service): Exclusion | undefined {
+export function exclusionOf({
+  labelNames,
+  networks,
+  networkMode,
+  isProvider,
+}: Service): Exclusion | undefined {
   const isOnMesh = networks.some(({ key, name }) => [key, name].includes(NETWORK_NAME));
   if (isOnMesh || labelNames.some((name) => name.startsWith(LABEL_PREFIX)))
     return "already-configured";

@@ -1,9 +1,22 @@
-import { dataStorePorts, HTTP_SERVER, SCHEME_PORTS } from "./known-software.ts";
+import {
+  dataStorePorts,
+  HTTP_SERVER,
+  SCHEME_PORTS,
+  SENTINEL_PORT,
+  STORE_CLIENT,
+} from "./known-software.ts";
 import { type Image, type Project, type Service, sharedNetworks } from "./project.ts";
 
 export interface Evidence {
   readonly port: number;
-  readonly source: "listener" | "caller" | "declared" | "usual" | "image" | "health-check";
+  readonly source:
+    | "listener"
+    | "caller"
+    | "declared"
+    | "usual"
+    | "image"
+    | "scheme"
+    | "health-check";
   /** `tcp` is evidence against plain HTTP/1.1. */
   readonly protocol?: "http" | "tcp" | "udp" | undefined;
 }
@@ -52,7 +65,9 @@ export function storePortsOf(
   service: Service,
   image: Image | undefined,
 ): readonly number[] | undefined {
-  const programs = commandsOf(service, image).map((one) => one.replace(/ .*/, ""));
+  const commands = commandsOf(service, image);
+  if (commands.some((one) => /-sentinel\b/.test(one))) return [SENTINEL_PORT];
+  const programs = commands.map((one) => one.replace(/ .*/, ""));
   const [program = ""] = service.command ?? image?.command ?? [];
   return [service.image, program, ...programs].map(dataStorePorts).find(Boolean);
 }
@@ -74,11 +89,17 @@ function listenersOf(command: string, isDataStore: boolean): Evidence[] {
   const isHttp = HTTP_SERVER.test(command);
   const isTls = /--(ssl-)?certfile|--cert\b/.test(command);
   // Clients have a `--port` too.
-  const isServer = isHttp || isDataStore || /--host[ =]0\.0\.0\.0/.test(command);
+  const isServer =
+    isHttp || (isDataStore && !STORE_CLIENT.test(command)) || /--host[ =]0\.0\.0\.0/.test(command);
   const protocol = isHttp ? "http" : undefined;
-  return [...command.matchAll(WILDCARD_ADDRESS), ...(isServer ? command.matchAll(PORT_FLAG) : [])].map(
-    ([, port]) => ({ port: Number(port), source: "listener", protocol: isTls ? "tcp" : protocol }),
-  );
+  return [
+    ...command.matchAll(WILDCARD_ADDRESS),
+    ...(isServer ? command.matchAll(PORT_FLAG) : []),
+  ].map(([, port]) => ({
+    port: Number(port),
+    source: "listener",
+    protocol: isTls ? "tcp" : protocol,
+  }));
 }
 
 function portVariables(
@@ -115,7 +136,11 @@ function callsTo(callee: Service, { environment, command = [], links }: Service)
 function urlsIn(text: string, hosts: readonly string[], source: Evidence["source"]): Evidence[] {
   return [...text.matchAll(URL_PATTERN)].flatMap(([, scheme = "", host = "", port]) =>
     hosts.includes(host)
-      ? { port: Number(port ?? SCHEME_PORTS.get(scheme)), source, protocol: protocolOf(scheme) }
+      ? {
+          port: Number(port ?? SCHEME_PORTS.get(scheme)),
+          source: port === undefined && source === "caller" ? "scheme" : source,
+          protocol: protocolOf(scheme),
+        }
       : [],
   );
 }

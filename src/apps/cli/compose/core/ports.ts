@@ -18,11 +18,13 @@ export interface PortChoice {
 
 /** How strongly each source shows that a port is open to other containers. A health check may use a loopback port. */
 const WEIGHTS: Readonly<Record<Evidence["source"], number>> = {
-  listener: 9,
-  caller: 4,
-  declared: 2,
-  usual: 2,
-  image: 1,
+  listener: 20,
+  caller: 8,
+  declared: 4,
+  usual: 4,
+  image: 2,
+  // An application may append a port to `http://web`, so a scheme's default port is never enough by itself.
+  scheme: 1,
   "health-check": 0,
 };
 
@@ -35,7 +37,11 @@ export function choosePorts(
   if (guestsOf(service, project).length > 0) return { ports: [], whyNone: "guests" };
   const evidence = findEvidence(service, image, project);
   // HTTP/3 on port 443 falls back to TCP.
-  if (evidence.some((one) => (one.protocol === "udp" && one.port !== 443) || UDP_PORTS.includes(one.port)))
+  if (
+    evidence.some(
+      (one) => (one.protocol === "udp" && one.port !== 443) || UDP_PORTS.includes(one.port),
+    )
+  )
     return { ports: [], whyNone: "udp" };
   const ranked = [...Map.groupBy(evidence, ({ port }) => port)]
     .map(([port, all]) => ({ port, all, weight: weightOf(port, all) }))
@@ -46,7 +52,7 @@ export function choosePorts(
   const mayBeWorker =
     (service.command ?? service.entrypoint) !== undefined &&
     project.services.some((other) => other !== service && other.origin === service.origin);
-  if (ranked.every(({ weight }) => weight <= (mayBeWorker ? WEIGHTS.image : 0)))
+  if (ranked.every(({ weight }) => weight <= (mayBeWorker ? WEIGHTS.image : WEIGHTS.scheme)))
     return { ports: [], whyNone: "unknown" };
   const isDataStore = storePortsOf(service, image) !== undefined;
   return {
