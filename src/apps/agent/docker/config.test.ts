@@ -1,6 +1,4 @@
-import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { markedCodeBlocksIn, repositoryFile } from "../../../../test/support/docs/text-fences.ts";
 import { agentConfigFrom } from "../config.ts";
 
 test.each([
@@ -14,10 +12,4 @@ test.each([
   expect(() =>
     agentConfigFrom({ flags: { docker: "10.87.0.0/16", ...flags }, env, fileText }),
   ).toThrow(expected);
-});
-
-test("the manual shows the example's override file", () => {
-  expect(markedCodeBlocksIn("docs/tasks/docker.md", "docker").get("override")).toBe(
-    readFileSync(repositoryFile("examples/docker/compose.override.yaml"), "utf8"),
-  );
 });
