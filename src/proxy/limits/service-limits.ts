@@ -6,6 +6,7 @@ import {
   type RateSpec,
 } from "../../routing/core/limits/limit-spec.ts";
 import { type KeyRateBudget, RateLimiter } from "../../routing/core/limits/rate-limiter.ts";
+import { withinMatchBudget } from "../../routing/core/match-budget.ts";
 import { MatchIndex } from "../../routing/core/match-index.ts";
 import { compileMatch, headerOrCookieValue } from "../../routing/core/request-match.ts";
 import { withoutQuery } from "../../routing/core/request-target.ts";
@@ -174,7 +175,9 @@ function isMatched(
   const normal = normalizePath(path);
   if (normal === undefined) return true;
   const caller = (): string => origins.callerOf(exchange);
-  return index.find(exchange, normal + target.slice(path.length), caller) !== undefined;
+  const whole = normal + target.slice(path.length);
+  // Padding a request until the budget runs out must not bypass the limit either.
+  return withinMatchBudget(() => index.find(exchange, whole, caller) !== undefined) ?? true;
 }
 
 function keyOf(

@@ -1,5 +1,6 @@
 import type { RoutingDecision } from "../../routing/core/decide.ts";
 import { checkEntry } from "../../routing/core/guard-checks.ts";
+import { withinMatchBudget } from "../../routing/core/match-budget.ts";
 import { combineMessageChanges, type MessageChanges } from "../../routing/core/message-changes.ts";
 import { GUARD_FIELDS } from "../../routing/core/route-fields.ts";
 import { preflightMethod } from "../../routing/core/rule-choice.ts";
@@ -53,12 +54,12 @@ export class MirrorGuards {
       done(decision);
       return;
     }
-    const {
-      path,
-      filters = [],
-      changes: removal,
-      refusal,
-    } = checkEntry(rules, exchange, decision, this.#router);
+    const check = withinMatchBudget(() => checkEntry(rules, exchange, decision, this.#router));
+    if (check === undefined) {
+      done(undefined);
+      return;
+    }
+    const { path, filters = [], changes: removal, refusal } = check;
     // The service's CORS filter would respond to a preflight instead of forwarding it.
     const isPreflight =
       preflightMethod(exchange) !== "" && filters.some(({ field }) => field === "cors");

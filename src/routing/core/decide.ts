@@ -7,6 +7,7 @@ import {
   guardsAfterRewrites,
   refusalOf,
 } from "./guard-checks.ts";
+import { withinMatchBudget } from "./match-budget.ts";
 import { combineMessageChanges, type MessageChanges, redirectLocation } from "./message-changes.ts";
 import type { RouteRequest } from "./request-match.ts";
 import type { RedirectSpec } from "./route-spec.ts";
@@ -17,7 +18,7 @@ import {
   type RequestHandling,
   type ServiceRules,
 } from "./service-rules.ts";
-import type { Backend, TrafficSplit } from "./split.ts";
+import { type Backend, statusBackend, type TrafficSplit } from "./split.ts";
 import { drawVisitorKey, visitorCookie } from "./visitor-key.ts";
 
 export interface RoutingContext<Request> extends RuleChoiceContext<Request>, BackendFacts {
@@ -62,6 +63,23 @@ const NO_FORWARDING: Forwarding = { isForbidden: true };
  * @param target `undefined` for a TCP connection, to which only the Route's top-level backends apply
  */
 export function decideRoute<Request extends RouteRequest>(
+  rules: ServiceRules,
+  request: Request,
+  target: RoutedTarget | undefined,
+  facts: RoutingContext<Request>,
+): RoutingDecision {
+  const decision = withinMatchBudget(() => followRules(rules, request, target, facts));
+  if (decision !== undefined) return decision;
+  // Treating an unfinished expression as a mismatch could bypass a guard.
+  const why = "The path or a header is too long for the Route's regular expressions";
+  return {
+    ...decideOne(rules, request, undefined, facts, undefined, 0),
+    path: target?.path ?? "",
+    backend: { ...statusBackend(rules.service, 400), why },
+  };
+}
+
+function followRules<Request extends RouteRequest>(
   rules: ServiceRules,
   request: Request,
   target: RoutedTarget | undefined,

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { PROPERTY_SEED } from "../../../../test/support/harness/property-seed.ts";
+import { withinMatchBudget } from "../../../routing/core/match-budget.ts";
 import { alsoMatchLowerCase } from "../../../routing/core/rule-path.ts";
 import { linearRegExp } from "../../../routing/schema/linear-regexp.ts";
 import { LinearPattern } from "./linear-pattern.ts";
@@ -65,4 +66,11 @@ test.each([
   ["a)(b", "Unmatched"],
 ])("%s is rejected", (source, reason) => {
   expect(() => new LinearPattern(source)).toThrow(reason);
+});
+
+test("the expressions of one decision share a budget, which a long value alone does not exhaust", () => {
+  const pattern = new LinearPattern("^(.*; )?beta=1(;.*)?$");
+  const matches = (): boolean => pattern.test(`${"a".repeat(16_000)}; beta=1`);
+  expect(withinMatchBudget(() => Array.from({ length: 1_000 }, matches))).toBeUndefined();
+  expect([matches(), withinMatchBudget(matches)]).toEqual([true, true]);
 });

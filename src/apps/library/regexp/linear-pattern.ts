@@ -1,3 +1,4 @@
+import { spendMatchStep } from "../../../routing/core/match-budget.ts";
 import type { TextPattern } from "../../../routing/core/route-spec.ts";
 import { Automaton, type State } from "./automaton.ts";
 
@@ -64,7 +65,7 @@ export class LinearPattern implements TextPattern {
 
   /** Runs a thread until it consumes a character, matches or fails. Its forks are added to `stack`. */
   #advance(thread: Thread, text: string, at: number, stack: Thread[]): State["kind"] | undefined {
-    for (let { state } = thread; state !== undefined; state = state.next) {
+    for (let { state } = thread; state !== undefined && spendMatchStep(); state = state.next) {
       const visit = 2 * state.id + (thread.hasConsumed ? 1 : 0);
       if (this.#visits[visit] === this.#step) break;
       this.#visits[visit] = this.#step;
