@@ -37,7 +37,7 @@ async function installRuntime(node: string, undici: string) {
 // The newest versions are pinned and raised manually, so that an upstream release cannot break the build.
 test.each([
   ["oldest", lowest(engines.node), lowest(dependencies.undici)],
-  ["newest", "26.15.1", "8.14.1"],
+  ["newest", "26.15.1", dependencies.undici.split(" - ")[1]],
 ])(
   "the library's tests pass with the %s supported versions: Node %s, undici %s",
   async (_, ...of) => {
