@@ -81,7 +81,10 @@ export function withHandover(
   entry: LocalRegistration,
   handover: RegistrationHandover,
 ): LocalRegistration {
-  return { ...entry, ...handover, leaseToken: Uint8Array.from(handover.leaseToken) };
+  // A newer release may have added fields, which must not overwrite the entry's own.
+  const { registrationId, generation, status, detail, reason, isAnnounced } = handover;
+  const leaseToken = Uint8Array.from(handover.leaseToken);
+  return { ...entry, registrationId, generation, status, detail, reason, isAnnounced, leaseToken };
 }
 
 export function newLocalRegistration(

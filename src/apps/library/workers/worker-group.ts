@@ -40,6 +40,8 @@ export function withWorker(
   const { holder, registration } = group;
   if (holder === undefined || workers.some(({ id }) => id === holder)) return { ...group, workers };
   return {
+    ...group,
+    holder: undefined,
     workers,
     registration: registration && {
       ...registration,

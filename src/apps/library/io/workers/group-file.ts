@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import {
   accessSync,
   constants,
@@ -10,12 +10,13 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { errorCodeAndMessage } from "../../../../shared/network/error-text.ts";
+import { parseWorkerGroup } from "../../workers/parse-worker-group.ts";
 import type { WorkerGroup } from "../../workers/worker-group.ts";
 import type { GroupStore } from "../../workers/worker-host.ts";
 
-/** A lock is held for less than a millisecond, so the owner of an older one has been killed. */
+/** A lock is held for less than a millisecond, so the owner of an older one has been killed or paused. */
 const STALE_LOCK_MS = 2_000;
 
 /** Workers rewrite their file every second, so an older file was left by workers that were killed. */
@@ -37,10 +38,14 @@ export function openGroupFile(parents: readonly string[], name: string): GroupSt
   throw new Error(`${problems.join("; ")}; set TMPDIR to a writable directory`);
 }
 
-/** Uses synchronous calls, so that a busy event loop or thread pool never prolongs a lock. */
+/**
+ * A writer creates a lock file with a unique name, and proceeds if it then sees no other. It commits by renaming that file
+ * to the group's file. Removing a stale lock therefore never removes a newer one, and stops its owner from committing.
+ * All calls are synchronous, so that a busy event loop or thread pool never prolongs a lock.
+ */
 class GroupFile implements GroupStore {
   readonly #path: string;
-  /** Restores the file after a cleaner of temporary files has removed it. */
+  /** Restores the file if it is damaged, or a cleaner of temporary files has removed it. */
   #last: WorkerGroup = { workers: [] };
 
   constructor(path: string) {
@@ -52,37 +57,44 @@ class GroupFile implements GroupStore {
     const stored = this.#read();
     if (stored !== undefined && JSON.stringify(change(stored)) === JSON.stringify(stored))
       return stored;
-    const lock = `${this.#path}.lock`;
+    const lock = `${this.#path}.${randomUUID()}`;
     try {
-      writeFileSync(lock, "", { flag: "wx" });
+      writeFileSync(lock, "");
+      const others = this.#locks().filter((one) => one !== lock);
+      for (const other of others) removeIfOlder(other, STALE_LOCK_MS);
+      if (others.length > 0) return undefined;
+      return this.#commit(lock, change(this.#read() ?? this.#last));
     } catch (error) {
-      if (errorCodeAndMessage(error).code !== "EEXIST") throw error;
-      removeIfOlder(lock, STALE_LOCK_MS);
-      return undefined;
-    }
-    try {
-      return this.#write(change(this.#read() ?? this.#last));
+      if (errorCodeAndMessage(error).code === "ENOENT") return undefined;
+      throw error;
     } finally {
       rmSync(lock, { force: true });
     }
   }
 
+  #locks(): string[] {
+    const folder = dirname(this.#path);
+    return readdirSync(folder)
+      .filter((name) => name.startsWith(`${basename(this.#path)}.`))
+      .map((name) => join(folder, name));
+  }
+
   #read(): WorkerGroup | undefined {
     try {
-      this.#last = JSON.parse(readFileSync(this.#path, "utf8")) as WorkerGroup;
-      return this.#last;
+      const group = parseWorkerGroup(readFileSync(this.#path, "utf8"));
+      this.#last = group ?? this.#last;
+      return group;
     } catch (error) {
-      if (error instanceof SyntaxError || errorCodeAndMessage(error).code === "ENOENT")
-        return undefined;
+      if (errorCodeAndMessage(error).code === "ENOENT") return undefined;
       throw error;
     }
   }
 
   /** Keeps the file of an empty group, because a worker that was hanging would otherwise restore an ended registration. */
-  #write(group: WorkerGroup): WorkerGroup {
-    const temporary = `${this.#path}.${process.pid}`;
-    writeFileSync(temporary, JSON.stringify(group));
-    renameSync(temporary, this.#path);
+  #commit(lock: string, group: WorkerGroup): WorkerGroup {
+    // "r+" does not recreate a lock that another worker has removed.
+    writeFileSync(lock, JSON.stringify(group), { flag: "r+" });
+    renameSync(lock, this.#path);
     this.#last = group;
     return group;
   }
