@@ -34,6 +34,7 @@ import { UpstreamPools } from "./io/http/upstream-pools.ts";
 import { clusterWorkerHost } from "./io/workers/cluster-worker.ts";
 import { type HttpClients, type MeshDependencies, OpenMesh } from "./mesh.ts";
 import { type MeshConfig, type MeshSettings, meshConfigFrom } from "./options.ts";
+import { pm2KillTimeoutMs } from "./pm2.ts";
 import { LinearPattern } from "./regexp/linear-pattern.ts";
 import { PortRequestCounters } from "./served-ports.ts";
 import { VERSION } from "./version.ts";
@@ -124,7 +125,8 @@ function meshDependencies(
     // Loaded on demand, because programs without an identity rarely need the relay.
     openListeners: async (all, isShared) =>
       (await import("./io/inbound.ts")).openListeners(all, member, admission, isShared),
-    workerHost: clusterWorkerHost(process.env),
+    workerHost: clusterWorkerHost(),
+    killTimeoutMs: pm2KillTimeoutMs(process.env),
     release: joined?.stop,
     servedPorts,
     stopSignal: () => waitForStopSignal(["SIGINT", "SIGTERM"]),

@@ -49,6 +49,8 @@ export interface MeshDependencies<Fetch>
   readonly release?: (() => Promise<void>) | undefined;
   /** Resolves at the first SIGTERM or SIGINT; a second one ends the process at once. */
   readonly stopSignal: () => Promise<unknown>;
+  /** How long after its stop signal pm2 kills this process; `undefined` without pm2. */
+  readonly killTimeoutMs?: number | undefined;
   readonly openHttp: (handler: ExchangeHandler, identity: string) => HttpClients<Fetch>;
   /**
    * Resolves gRPC clients' `weir:` targets through this mesh.
@@ -210,8 +212,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
 
   /** Shortens the drains under pm2, because a killed process would stay registered until its lease expires. */
   async #closeBeforeKill(): Promise<void> {
-    const { workerHost, clock, log } = this.#deps;
-    const killTimeoutMs = workerHost?.killTimeoutMs ?? Number.POSITIVE_INFINITY;
+    const { killTimeoutMs = Number.POSITIVE_INFINITY, clock, log } = this.#deps;
     const drainMs = Math.max(killTimeoutMs / 2, killTimeoutMs - KILL_MARGIN_MS);
     if (drainMs >= CLOSE_BUDGET_MS) return this.close();
     const cancel = clock.after(drainMs, () =>

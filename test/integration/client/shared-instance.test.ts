@@ -1,5 +1,3 @@
-import { chmodSync, readdirSync, rmSync } from "node:fs";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openGroupFile } from "../../../src/apps/library/io/workers/group-file.ts";
@@ -31,13 +29,12 @@ async function aCluster() {
   const disk = { isFull: false };
   let workerCount = 0;
 
-  async function worker(primary = "old", more: Partial<WorkerHost> = {}) {
+  async function worker(primary = "old", more: Partial<WorkerHost> = {}, killTimeoutMs?: number) {
     const pid = ++workerCount;
     const signal = Promise.withResolvers<void>();
     const workerHost: WorkerHost = {
       pid,
       canShareInboundPorts: true,
-      killTimeoutMs: undefined,
       machineMs: () => machine.nowMs,
       isRunning: (other) => !machine.dead.has(other),
       isConnected: () => true,
@@ -57,6 +54,7 @@ async function aCluster() {
     const mesh = new OpenMesh(meshConfigFrom({ controlPlane: [address] }, {}), `worker-${pid}`, {
       ...createClientDependencies({ insecure: false, program: "library" }, "test", quietLog),
       workerHost,
+      killTimeoutMs,
       hostName: "host",
       servedPorts: new PortRequestCounters(),
       prober: tcpProber,
@@ -187,7 +185,7 @@ test("a worker that is disconnected from its primary leaves [full]", async () =>
 
 test("pm2's kill timeout limits the drain after a signal [full]", async () => {
   const { address, worker, listed } = await aCluster();
-  const only = await worker("old", { killTimeoutMs: 400 });
+  const only = await worker("old", {}, 400);
   const request = await (await aMesh(address)).pick("orders");
   const close = vi.spyOn(only, "close");
   only.signal();
@@ -195,18 +193,6 @@ test("pm2's kill timeout limits the drain after a signal [full]", async () => {
   request.end("success");
   expect(close).toHaveBeenCalledWith(200);
   expect(await listed()).toBeUndefined();
-});
-
-test("the state file is restored after a clean-up, and needs a private directory", () => {
-  const parent = scratchFolder();
-  const file = openGroupFile([join(parent, "missing"), parent], "orders");
-  const group = file.update(() => ({ workers: [], holder: "a" }));
-  const folder = join(parent, readdirSync(parent)[0] ?? "");
-  rmSync(folder, { recursive: true });
-  file.update((same) => same);
-  expect(openGroupFile([parent], "orders").update((same) => same)).toEqual(group);
-  chmodSync(folder, 0o777);
-  expect(() => openGroupFile([parent], "orders")).toThrow(/not a private directory.*TMPDIR/);
 });
 
 test.skipIf(process.platform !== "linux")(

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { fetchDashboardFiles } from "../../support/control-plane/dashboard-files.ts";
 import { markedCodeBlocksIn, repositoryFile } from "../../support/docs/text-fences.ts";
+import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { runProgramIn, terminalEnvironment } from "../../support/programs/npm.ts";
@@ -147,25 +148,23 @@ test("the first example of docs/tasks/library.md balances over both instances, i
   expect(printed).toContain("hello from two");
 });
 
-test.each([{ skipLibCheck: true }, { skipLibCheck: false }])(
-  "the first example of docs/tasks/library.md compiles in a strict TypeScript project, and runs: %o",
-  async ({ skipLibCheck }) => {
-    writeFileSync(join(folder, "library.ts"), example("library.ts"));
-    const compilerOptions = {
-      module: "NodeNext",
-      target: "ES2022",
-      strict: true,
-      exactOptionalPropertyTypes: true,
-      skipLibCheck,
-      outDir: "out",
-    };
-    const project = { compilerOptions, files: ["library.ts"] };
-    writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(project));
-    writeFileSync(join(folder, "package.json"), '{ "private": true, "type": "module" }\n');
-    await runProgramIn(folder, repositoryFile("node_modules/.bin/tsc"), ["-p", "."]);
-    expect(await node("out/library.js")).toContain("hello from");
-  },
-);
+test("the first example of docs/tasks/library.md compiles in a strict TypeScript project, and runs", async () => {
+  writeFileSync(join(folder, "library.ts"), example("library.ts"));
+  const compilerOptions = {
+    module: "NodeNext",
+    target: "ES2022",
+    strict: true,
+    exactOptionalPropertyTypes: true,
+    // A project that passes this check also passes with `skipLibCheck`.
+    skipLibCheck: false,
+    outDir: "out",
+  };
+  const project = { compilerOptions, files: ["library.ts"] };
+  writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(project));
+  writeFileSync(join(folder, "package.json"), '{ "private": true, "type": "module" }\n');
+  await runProgramIn(folder, repositoryFile("node_modules/.bin/tsc"), ["-p", "."]);
+  expect(await node("out/library.js")).toContain("hello from");
+});
 
 test.each([
   ["esbuild", "mjs"],
@@ -189,6 +188,22 @@ test.each([
     expect(await node(moved)).toContain("hello from two");
   },
 );
+
+test("the manual's app.mjs starts and stops outside a cluster, as in pm2's fork mode", async () => {
+  // The example's shutdown needs only the HTTP server that Express creates.
+  const express = `import { createServer } from "node:http";
+    const express = () => Object.assign(createServer(), { post() {} });`;
+  const code = example("app.mjs").replace('import express from "express";', express);
+  writeFileSync(join(folder, "app.mjs"), `${code}\nconsole.log("started");`);
+  const env = terminalEnvironment({
+    WEIR_CONTROL_PLANE: controlPlane,
+    PORT: `${await freePort()}`,
+    pm_id: "0",
+  });
+  const app = new RunningProcess(process.execPath, ["app.mjs"], { cwd: folder, env });
+  await app.line(/started/);
+  expect(await app.end("SIGINT"), app.stderr).toBe(0);
+});
 
 test("importing the package in an unsupported Node version fails with a clear message", async () => {
   const said = await runProgramIn(folder, process.execPath, ["--import", OLD_NODE, "-e", IMPORT]);

@@ -21,8 +21,6 @@ export interface KeptConnections {
 export interface WorkerHost {
   readonly pid: number;
   readonly canShareInboundPorts: boolean;
-  /** How long after its stop signal pm2 kills this process; `undefined` without pm2. */
-  readonly killTimeoutMs: number | undefined;
   /** Monotonic time that is comparable between the processes of this machine. */
   machineMs(): number;
   isRunning(pid: number): boolean;
