@@ -1,4 +1,5 @@
 import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { registrationKey } from "../../shared/core/registration-key.ts";
 import { isBusyBeforeRestart, restartHoldMsOf } from "../../shared/core/restart-hold.ts";
 
 interface Restart {
@@ -14,7 +15,7 @@ interface Restart {
  * the same id serves again, when its time has passed, or when the service goes down without an announcement.
  */
 export class RestartTracker {
-  /** By registration id and instance id. */
+  /** By `registrationKey`. */
   readonly #restarts = new Map<string, Restart>();
   #wasServing = false;
   /** The endpoints whose replacements are expected, oldest first. */
@@ -35,7 +36,7 @@ export class RestartTracker {
   /** Whether the endpoint is about to stop, so that it must not be used even as a last resort. */
   isStopping(endpoint: Endpoint): boolean {
     if (endpoint.state !== "draining" || isBusyBeforeRestart(endpoint)) return false;
-    return this.#restarts.get(keyOf(endpoint))?.isOverdue === false;
+    return this.#restarts.get(registrationKey(endpoint))?.isOverdue === false;
   }
 
   /**
@@ -50,7 +51,7 @@ export class RestartTracker {
     this.#wasServing = hasServing;
     for (const endpoint of reported) this.#add(endpoint, nowMs, true);
     for (const endpoint of announced) this.#add(endpoint, nowMs, false);
-    this.#removeEnded(endpoints, new Set(reported.map(keyOf)));
+    this.#removeEnded(endpoints, new Set(reported.map(registrationKey)));
     this.awaited = this.#running().map(({ endpoint }) => endpoint);
   }
 
@@ -67,11 +68,16 @@ export class RestartTracker {
   }
 
   #add(endpoint: Endpoint, nowMs: number, isReported: boolean): void {
-    const known = this.#restarts.get(keyOf(endpoint))?.endpoint;
+    const known = this.#restarts.get(registrationKey(endpoint))?.endpoint;
     // The hold starts again after a long drain, so that the replacement has the whole time.
     if (known && isBusyBeforeRestart(known) === isBusyBeforeRestart(endpoint)) return;
     const untilMs = nowMs + restartHoldMsOf(endpoint);
-    this.#restarts.set(keyOf(endpoint), { endpoint, untilMs, isReported, isOverdue: false });
+    this.#restarts.set(registrationKey(endpoint), {
+      endpoint,
+      untilMs,
+      isReported,
+      isOverdue: false,
+    });
   }
 
   /** An overdue restart is kept while it is listed or reported, because it would otherwise start again. */
@@ -86,10 +92,6 @@ export class RestartTracker {
       if (hasEnded) this.#restarts.delete(key);
     }
   }
-}
-
-function keyOf({ registrationId, id }: Endpoint): string {
-  return `${registrationId}/${id}`;
 }
 
 function isServing({ state }: Endpoint): boolean {
