@@ -72,7 +72,10 @@ export async function listenForDns(
 async function openUdp({ host, port }: HostPort, responder: DnsHandler): Promise<UdpSocket> {
   const udp = createSocket(host.includes(":") ? "udp6" : "udp4");
   udp.bind(port, host);
-  await once(udp, "listening");
+  await once(udp, "listening").catch((error: unknown) => {
+    udp.close();
+    throw error;
+  });
   udp.on("error", (error) => process.emitWarning(`DNS by UDP: ${error.message}`));
   udp.on("message", (message, peer) => {
     // Send errors are ignored, because the client retries. The socket may also have closed before a late response.
