@@ -2,7 +2,10 @@ import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { IS_LINUX } from "../../../test/support/harness/requirements.ts";
+import { RunningProcess } from "../../../test/support/harness/running-process.ts";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
+import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { lockFolder } from "./folder-lock.ts";
 
 test("a folder can be locked only once at a time", () => {
@@ -54,6 +57,23 @@ test.each<{ what: string; content: () => string }>([
   release();
   expect(existsSync(join(folder, "lock"))).toBe(false);
 });
+
+test.skipIf(!IS_LINUX)(
+  "the lock of a process that has ended but is not reaped is taken over",
+  async () => {
+    const parent = new RunningProcess("bash", ["-c", "sleep 600 & echo $!; exec sleep 600"]);
+    onTestFinished(async () => void (await parent.end()));
+    const pid = Number((await parent.line(/\d+\n/))[0]);
+    const stat = (of = pid): string[] => readFileSync(`/proc/${of}/stat`, "utf8").split(" ");
+    await waitUntil("the parent no longer reaps", () => stat(parent.child.pid)[1] === "(sleep)");
+    const folder = scratchFolder();
+    writeHolder(folder, { pid, started: stat()[21] ?? "", token: "other" });
+    expect.soft(() => lockFolder(folder)).toThrow("is in use");
+    process.kill(pid, "SIGKILL");
+    await waitUntil("the holder is a zombie", () => stat()[2] === "Z");
+    lockFolder(folder)();
+  },
+);
 
 test("releasing a lost lock does not delete the new holder's lock", () => {
   const folder = scratchFolder();

@@ -110,6 +110,11 @@ test.each<[Caller, Registration, string]>([
     { priority: 1 },
     "Registration.priority backups-by-health; Registration.priority crashed-primary",
   ],
+  [
+    "dns",
+    { priority: 1 },
+    "Registration.priority backups-by-health; Registration.priority srv-priorities",
+  ],
   ["dns", { weight: 50 }, "Registration.weight sorted-addresses"],
   ["haproxy", { weight: 50 }, ""],
   [
@@ -124,6 +129,21 @@ test.each<[Caller, Registration, string]>([
   const { review } = calledBy(caller, registration);
   expect([review(), review([{ kind: "Policy", spec: {} }])]).toEqual([expected, ""]);
 });
+
+test.each<[Caller, number, object, boolean]>([
+  ["haproxy", 1, SPLIT, true],
+  ["haproxy", 0, SPLIT, false],
+  ["haproxy", 1, { backends: SPLIT.backends.slice(1) }, false],
+  ["agent", 1, SPLIT, false],
+])(
+  "for %s, the priority %i and the Route %j warn about a crashed backend: %s",
+  (caller, priority, spec, warns) => {
+    const { review } = calledBy(caller, { priority });
+    expect(review([{ kind: "Route", spec }]).includes("Route.backends crashed-backend")).toBe(
+      warns,
+    );
+  },
+);
 
 test("an Envoy becomes a caller when its Route forwards to the service", async () => {
   const { apply, review } = calledBy("envoyOfEdge");
