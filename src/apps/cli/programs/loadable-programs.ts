@@ -7,7 +7,7 @@ import type { HaproxySettings } from "../../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
-import { programFlagWarnings } from "../unused-flags/programs.ts";
+import { type FixedAgent, programFlagWarnings } from "../unused-flags/programs.ts";
 import {
   agentBanner,
   controllerBanner,
@@ -173,7 +173,7 @@ function loadableAgent(
     config.sources,
     context.env,
     async (signal) => (await startAgent(signal)).running,
-    config.role === "standalone" && !hasFile ? config : undefined,
+    config.role === "standalone" && !hasFile ? { ...config, hasCommand } : undefined,
   );
   if (!hasCommand) return alone;
   return { ...alone, ...configureAgentCommand({ context, own, config, command, startAgent }) };
@@ -309,7 +309,7 @@ function toConfiguredProgram(
   sources: readonly SettingSource[],
   env: CliContext["env"],
   start: ConfiguredProgram["start"],
-  fixedAgent?: AgentConfig,
+  fixedAgent?: FixedAgent,
 ): ConfiguredProgram {
   // Validate the log level here, so that `weir config` rejects the same values as startup.
   logLevelOf(env);

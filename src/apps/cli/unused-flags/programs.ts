@@ -3,12 +3,14 @@ import type { AgentConfig } from "../../agent/config.ts";
 import type { CliContext } from "../context.ts";
 import { type UnusedFlagRule, unusedFlagWarnings } from "./rule.ts";
 
+export type FixedAgent = AgentConfig & { readonly hasCommand: boolean };
+
 interface ProgramFacts {
   /** Whether any of these settings has a value or is turned on, by a flag, a variable or the file. */
   readonly has: (...names: readonly string[]) => boolean;
   readonly env: CliContext["env"];
   /** Set for a standalone agent without a settings file. With a file, a reload may add what a flag needs. */
-  readonly fixedAgent: AgentConfig | undefined;
+  readonly fixedAgent: FixedAgent | undefined;
 }
 
 /** The flags of a gateway that only its HTTP listeners use. */
@@ -32,6 +34,11 @@ const PROXY_FLAGS: readonly string[] = [
   "--traces",
   "--trace-rate",
 ];
+
+/** A reload cannot change this, because it cannot give a gateway its first Route. */
+function onlyRelays({ has }: ProgramFacts): boolean {
+  return has("relay") && !has("route", "listeners");
+}
 
 /** The combinations that a program accepts. Its own validation rejects the other settings that need a second one. */
 const RULES: readonly UnusedFlagRule<ProgramFacts>[] = [
@@ -82,9 +89,21 @@ const RULES: readonly UnusedFlagRule<ProgramFacts>[] = [
   },
   {
     flags: PROXY_FLAGS,
-    // A reload cannot give a gateway its first Route.
-    when: ({ has }) => has("relay") && !has("route", "listeners"),
+    when: onlyRelays,
     why: "on a gateway that only relays, because the relay forwards connections without reading or balancing requests",
+  },
+  {
+    flags: ["--subscribe", "--locality-region", "--locality-zone", "--locality-sub-zone"],
+    when: onlyRelays,
+    why: "on relayed connections, because the relay watches all services and the caller chooses the instance",
+  },
+  {
+    flags: ["--restart-signal"],
+    // With a command, the flag also changes the signal that the command receives.
+    when: ({ fixedAgent }) =>
+      fixedAgent?.hasCommand === false &&
+      (fixedAgent.instances.length === 0 || fixedAgent.restartHold === 0),
+    why: "on an agent that registers no instance or has --restart-hold 0s",
   },
   {
     flags: ["--drain-deadline", "--restart-hold"],
@@ -107,7 +126,7 @@ const RULES: readonly UnusedFlagRule<ProgramFacts>[] = [
 export function programFlagWarnings(
   sources: readonly SettingSource[],
   env: CliContext["env"],
-  fixedAgent?: AgentConfig,
+  fixedAgent?: FixedAgent,
 ): string[] {
   const given = sources.map(({ source }) => source);
   const has: ProgramFacts["has"] = (...names) =>
