@@ -18,6 +18,11 @@ const built = join(root, "dist", "apps", "cli", "main.js");
 const SIGNALS = "HUP TERM INT QUIT USR1 USR2 WINCH ALRM VTALRM URG IO PWR CONT".split(" ");
 const JOB_CONTROL_SIGNALS = ["TSTP", "TTIN", "TTOU"];
 
+/** SIGKILL cannot be forwarded, so the child watches this process. Workers inherit the module, but have another parent. */
+const END_WITH_PARENT =
+  `data:text/javascript,if (process.ppid === ${process.pid}) setInterval(() => ` +
+  `process.ppid === ${process.pid} || process.kill(process.pid, "SIGKILL"), 250).unref()`;
+
 // Without a listener, Node opens its debugger.
 process.on("SIGUSR1", () => undefined);
 
@@ -43,7 +48,12 @@ function fail(sentence) {
 function handOver(program) {
   const node = join(root, "node_modules", ".bin", "node");
   if (!existsSync(node)) setUp();
-  const args = ["--disable-sigusr1", program, ...process.argv.slice(2)];
+  const args = [
+    "--disable-sigusr1",
+    `--import=${END_WITH_PARENT}`,
+    program,
+    ...process.argv.slice(2),
+  ];
   const child = spawn(node, args, { stdio: "inherit" });
   for (const name of hasTerminal() ? SIGNALS : [...SIGNALS, ...JOB_CONTROL_SIGNALS]) {
     // A terminal sends Ctrl-C to both processes; the program treats two signals at once as one.

@@ -1,8 +1,17 @@
-import { cpSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
 import { runProgramIn } from "../../support/programs/npm.ts";
 
 /** Tests which program `npx weir` runs, using a minimal checkout whose program prints "sources" or "built". */
@@ -69,4 +78,17 @@ test("npx weir runs an outdated build if the packages that the sources need are 
   setModifiedTime(SOURCE, 120);
   rmSync(join(checkout, "node_modules/rolldown"), { recursive: true });
   expect(await run()).toBe("built");
+});
+
+test("SIGKILL also ends the program that an old Node has started with the project's Node [full]", async () => {
+  write("old.mjs", 'Object.defineProperty(process, "version", { value: "v20.19.0" });');
+  write(SOURCE, 'console.log("parent", process.ppid); setInterval(() => {}, 1000);');
+  mkdirSync(join(checkout, "node_modules/.bin"));
+  symlinkSync(process.execPath, join(checkout, "node_modules/.bin/node"));
+  const weir = new RunningProcess(process.execPath, ["--import=./old.mjs", "scripts/weir.mjs"], {
+    cwd: checkout,
+  });
+  await weir.line(new RegExp(`parent .*${weir.child.pid}`));
+  // `end` waits for the output to close, which the program holds open while it runs.
+  expect(await weir.end("SIGKILL")).toBe("SIGKILL");
 });
