@@ -207,7 +207,9 @@ test.skipIf(process.platform !== "linux")(
       /ready \d (\d+)\nready (\d) (\d+)\n/,
     );
     const before = await listed();
-    const caller = await aMesh(address);
+    // Without `tcp_migrate_req`, Linux resets a connection that arrives as a listener closes. With this limit, the first
+    // two requests fill the pool, so the caller reconnects only when the worker asks it to.
+    const caller = await aMesh(address, { pool: { maxConnectionsPerEndpoint: 2 } });
     const post = async (): Promise<string> =>
       (await caller.fetch("http://orders.weir/", { method: "POST", body: "x" })).text();
     const answers = await Promise.all([post(), post()]);
