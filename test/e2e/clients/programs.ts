@@ -10,6 +10,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
 } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
@@ -82,12 +83,12 @@ function driverClient(name: string, program: readonly string[]): RegistrationCli
   };
 }
 
+let goDriver: Promise<string> | undefined;
+
 /** Builds the clients that use the Python and Go packages. @throws Error if either language is missing */
 export async function buildPackageClients(): Promise<RegistrationClient[]> {
-  const [python, go] = await Promise.all([
-    installPythonPackage(),
-    buildGo(join(DRIVERS, "go"), "registration-driver"),
-  ]);
+  goDriver ??= buildGo(join(DRIVERS, "go"), "registration-driver");
+  const [python, go] = await Promise.all([installPythonPackage(), goDriver]);
   return [
     driverClient("python", [`PYTHONPATH=${python}`, "python3", join(DRIVERS, "driver.py")]),
     driverClient("go", [go]),
@@ -118,34 +119,61 @@ export async function buildRegistrationClients(): Promise<RegistrationClient[]> 
   ];
 }
 
-/** Installs the package with its dependencies. @returns the folder for PYTHONPATH */
+/** Installs the package, and separately its dependencies, which change less often. @returns the value for PYTHONPATH */
 export async function installPythonPackage(): Promise<string> {
-  const version = await runProgramIn(tmpdir(), "python3", ["--version"]);
-  return cachedBuild(`python-${version.replace(/\D/g, "")}`, ["clients/python"], (folder) =>
-    runProgramIn(folder, "python3", [
-      "-m",
-      "pip",
-      "install",
-      "--quiet",
-      "--target",
-      ".",
-      repositoryFile("clients/python"),
-    ]),
+  const project = readFileSync(repositoryFile("clients/python/pyproject.toml"), "utf8");
+  const dependencies: string[] = JSON.parse(
+    /^dependencies = (\[.*?\])$/ms.exec(project)?.[1] ?? "",
   );
+  const folders = await Promise.all([
+    installWithPip("package", ["clients/python"], ["--no-deps", repositoryFile("clients/python")]),
+    installWithPip("dependencies", ["clients/python/pyproject.toml"], dependencies),
+  ]);
+  return folders.join(":");
 }
 
 /** Installs gunicorn, uvicorn and gevent. @returns the folder for PYTHONPATH */
-export async function installPythonServers(): Promise<string> {
-  const version = await runProgramIn(tmpdir(), "python3", ["--version"]);
+export function installPythonServers(): Promise<string> {
   const servers = ["gunicorn==27.0.1", "uvicorn==0.58.0", "gevent==26.9.0"];
-  const install = ["-m", "pip", "install", "--quiet", "--no-compile", "--target", ".", ...servers];
-  const name = [...servers, version.replace(/\D/g, "")].join("-");
-  return cachedBuild(name, [], (folder) => runProgramIn(folder, "python3", install));
+  return installWithPip(servers.join("-"), [], servers);
+}
+
+let pythonVersion: Promise<string> | undefined;
+
+/** pip also compiles the modules. With PYTHONDONTWRITEBYTECODE, every process would otherwise do so again. */
+async function installWithPip(
+  name: string,
+  sources: readonly string[],
+  args: readonly string[],
+): Promise<string> {
+  pythonVersion ??= runProgramIn(tmpdir(), "python3", ["--version"]);
+  return cachedBuild(
+    `python-${(await pythonVersion).replace(/\D/g, "")}-${name}`,
+    sources,
+    (folder) =>
+      runProgramIn(folder, "python3", [
+        "-m",
+        "pip",
+        "install",
+        "--quiet",
+        "--target",
+        ".",
+        ...args,
+      ]),
+  );
 }
 
 function javaExample(): Promise<string> {
-  const sources = ["examples/clients/java/src", "proto/weir/v1", "test/e2e/clients/drivers"];
+  // Generated code takes most of the build time. packages.full.test.ts compiles all protos.
+  const protos = ["proto/weir/v1/registry.proto", "proto/weir/v1/types.proto"];
+  const sources = [
+    "examples/clients/java/src",
+    "examples/clients/java/pom.xml",
+    "test/e2e/clients/drivers/Driver.java",
+    ...protos,
+  ];
   return cachedBuild("java", sources, (folder) => {
+    for (const path of protos) cpSync(repositoryFile(path), join(folder, path));
     for (const name of ["src", "pom.xml"])
       cpSync(repositoryFile(`examples/clients/java/${name}`), join(folder, name), {
         recursive: true,
@@ -155,12 +183,18 @@ function javaExample(): Promise<string> {
       runProgramIn(folder, "mvn", [
         "-q",
         "-B",
-        `-Dprotos=${repositoryFile("proto")}`,
+        `-Dprotos=${join(folder, "proto")}`,
         "compile",
         "dependency:copy-dependencies",
       ]),
     );
   });
+}
+
+function filesAt(path: string): string[] {
+  return statSync(path).isFile()
+    ? [path]
+    : readdirSync(path).flatMap((name) => filesAt(join(path, name)));
 }
 
 /** Caches a build until its sources change. Builds in a temporary folder, because two runs may build at once. */
@@ -171,11 +205,7 @@ async function cachedBuild(
 ): Promise<string> {
   const hash = createHash("sha256");
   for (const source of sources)
-    for (const file of readdirSync(repositoryFile(source), {
-      recursive: true,
-      withFileTypes: true,
-    }))
-      if (file.isFile()) hash.update(readFileSync(join(file.parentPath, file.name)));
+    for (const file of filesAt(repositoryFile(source))) hash.update(readFileSync(file));
   const folder = join(BUILDS, `${name}-${hash.digest("hex").slice(0, 16)}`);
   if (existsSync(folder)) return folder;
   mkdirSync(BUILDS, { recursive: true, mode: 0o700 });
