@@ -89,10 +89,7 @@ func renewAt(ctx context.Context, address string, former *savedIdentity, key str
 		"certificates": response.Certificates,
 		"generation":   response.Trust.GetGeneration(),
 		"issuedAtMs":   time.Now().UnixMilli(),
-	}
-	// Agents read the revocations in this file, so a lagging replica must not take any back.
-	if response.Trust.GetVersion() > former.Trust.Version {
-		changes["trust"] = storedTrust(response.Trust, former.Trust.Receipt)
+		"trust":        mergeTrust(former, response.Trust),
 	}
 	next, err := former.with(changes)
 	if err != nil {
@@ -150,35 +147,4 @@ func hasSigned(root, successor *api.RootLink) bool {
 		algorithm = x509.SHA256WithRSA
 	}
 	return signer.CheckSignature(algorithm, []byte("weir succession\n"+pinOf(successor)), signature) == nil
-}
-
-// storedTrust converts a trust configuration to its stored form, in which a list is never null.
-func storedTrust(sent *api.MeshTrust, formerReceipt string) map[string]any {
-	trust := map[string]any{
-		"trustDomain": sent.TrustDomain,
-		"version":     sent.Version,
-		"roots":       sent.Roots,
-		"mode":        "strict",
-		"revoked":     append([]string{}, sent.Revoked...),
-		"pin":         sent.Pin,
-		"generation":  sent.Generation,
-		"receipt":     cmp.Or(sent.Receipt, formerReceipt),
-	}
-	if sent.Mode == "permissive" {
-		trust["mode"] = sent.Mode
-	}
-	var regions []map[string]any
-	for _, one := range sent.Regions {
-		region := map[string]any{"name": one.Name, "trustDomain": one.TrustDomain, "roots": one.Roots, "revoked": append([]string{}, one.Revoked...)}
-		if one.Relay != nil {
-			region["relay"] = *one.Relay
-		}
-		if one.Roots != "" {
-			regions = append(regions, region)
-		}
-	}
-	if regions != nil {
-		trust["regions"] = regions
-	}
-	return trust
 }

@@ -13,6 +13,7 @@ from weir._control_plane import RegistrationError
 from weir._identity_files import CONTROL_PLANE_NAME, SavedIdentity
 from weir._roots import fetch_roots, successors_of
 from weir._startup import REFUSALS
+from weir._trust import merge_trust
 from weir.v1 import identity_pb2 as api
 
 # A fleet that starts at once queues at the certificate signer.
@@ -56,10 +57,8 @@ def _renew_at(address: str, former: SavedIdentity) -> SavedIdentity:
         "certificates": list(issued.certificates),
         "generation": issued.trust.generation,
         "issuedAtMs": round(time.time() * 1000),
+        "trust": merge_trust(former.trust, issued.trust),
     }
-    # Agents read the revocations in this file, so a lagging replica must not take any back.
-    if issued.trust.version > former.trust["version"]:
-        fields["trust"] = _stored_trust(issued.trust, former.trust["receipt"])
     try:
         renewed = SavedIdentity(fields, former.why_unwritable)
     except ValueError as error:
@@ -67,23 +66,3 @@ def _renew_at(address: str, former: SavedIdentity) -> SavedIdentity:
     if renewed.expires_at <= time.time():
         raise RegistrationError("NOT_SYNCED", "the new certificate has already expired; compare the clocks")
     return renewed
-
-
-def _stored_trust(sent: api.MeshTrust, former_receipt: str) -> dict[str, object]:
-    regions = [
-        {"name": one.name, "trustDomain": one.trust_domain, "roots": one.roots, "revoked": list(one.revoked)}
-        | ({"relay": one.relay} if one.HasField("relay") else {})
-        for one in sent.regions
-        if one.roots
-    ]
-    return {
-        "trustDomain": sent.trust_domain,
-        "version": sent.version,
-        "roots": sent.roots,
-        "mode": "permissive" if sent.mode == "permissive" else "strict",
-        "revoked": list(sent.revoked),
-        "pin": sent.pin,
-        "generation": sent.generation,
-        "receipt": sent.receipt or former_receipt,
-        **({"regions": regions} if regions else {}),
-    }
