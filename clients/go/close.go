@@ -12,7 +12,11 @@ import (
 	api "weir.dev/mesh/weirv1"
 )
 
-const drainTimeout = 20 * time.Second
+const (
+	drainTimeout = 20 * time.Second
+	// A drain outlasts the restart of a sole replica, but an outage must not use up the application's time to stop.
+	outageTimeout = 5 * time.Second
+)
 
 // Close drains and deregisters the instance. Keep serving requests until Close returns. The context limits the drain,
 // which takes at most 20 s without a deadline. Do not pass a context that a signal has already cancelled.
@@ -48,6 +52,7 @@ func (r *Registration) drain(ctx context.Context, drains *connection) (isSafe bo
 	ctx, cancel := withDefaultTimeout(ctx, drainTimeout)
 	defer cancel()
 	refusals, problem, step := 0, "the context had ended", 100*time.Millisecond
+	unreachable, reachedAt := 0, time.Now()
 	for ctx.Err() == nil && refusals < r.plane.attempts() {
 		lease, _ := r.position()
 		var report api.DrainResponse
@@ -60,8 +65,16 @@ func (r *Registration) drain(ctx context.Context, drains *connection) (isSafe bo
 			if sleep(ctx, 100*time.Millisecond) {
 				problem = failure.Message
 			}
+			unreachable++
+			if failure.Reason != "UNAVAILABLE" {
+				unreachable, reachedAt = 0, time.Now()
+			}
+			if unreachable >= r.plane.attempts() && time.Since(reachedAt) >= outageTimeout {
+				break
+			}
 			continue
 		}
+		unreachable, reachedAt = 0, time.Now()
 		reasons, details := map[api.PendingReason]bool{}, []string{}
 		for _, pending := range report.Pending {
 			reasons[pending.Reason] = true

@@ -26,7 +26,7 @@ def _in_thread(
         try:
             await asyncio.wait([attempt])
         except asyncio.CancelledError:
-            # The call in progress may still succeed, and nobody else would close that registration.
+            # The call in progress may still succeed, and its registration must then be closed.
             startup.cancelled.set()
             with contextlib.suppress(RegistrationError):
                 await (await attempt).aclose()

@@ -3,6 +3,7 @@
 # gunicorn has no type annotations.
 # ruff: noqa: ANN401
 
+import atexit
 import os
 import signal
 import sys
@@ -10,7 +11,7 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Any
 
-from weir._registrar_link import RegistrarLink, settings_of
+from weir._registrar_link import STALL_SECONDS, RegistrarLink, settings_of
 
 _Hook = Callable[[Any], None]
 
@@ -18,15 +19,17 @@ _Hook = Callable[[Any], None]
 _masters: dict[str, "_Master"] = {}
 
 
-def gunicorn_hooks(service: str, port: int, *, drain_timeout: float = 20.0, **options: object) -> tuple[_Hook, _Hook]:
+def gunicorn_hooks(
+    service: str, port: int, *, drain_timeout: float = 20.0, stall_timeout: float | None = None, **options: object
+) -> tuple[_Hook, _Hook]:
     """Returns the hooks `when_ready` and `post_worker_init`. `options` are those of `register`, except `healthy`.
 
     The server is registered when a worker has loaded the application, and drained when the master receives SIGTERM.
     """
-    settings = settings_of(service, port, drain_timeout, options)
+    settings = settings_of(service, port, drain_timeout, stall_timeout, options)
 
     def when_ready(server: Any) -> None:
-        _masters[settings] = _Master(server, RegistrarLink(settings, os.urandom(32), wants_signal=True))
+        _masters[settings] = _Master(server, settings)
 
     def post_worker_init(worker: Any) -> None:
         if settings not in _masters:
@@ -37,19 +40,36 @@ def gunicorn_hooks(service: str, port: int, *, drain_timeout: float = 20.0, **op
     return when_ready, post_worker_init
 
 
+def hooked_settings() -> list[str]:
+    """Returns the settings with which the hooks have registered this process's server."""
+    return list(_masters)
+
+
 class _Master:
     """Delays SIGTERM until the registrar has drained and exited. The master forks, so it gets no thread."""
 
-    def __init__(self, server: Any, link: RegistrarLink) -> None:
-        self.link = link
+    def __init__(self, server: Any, settings: str) -> None:
+        # The kernel sends SIGIO however the registrar ends, whereas gevent's patches swallow SIGCHLD.
+        # SIGIO would end this process before the handler is installed, and after Python has removed it.
+        signal.signal(signal.SIGIO, signal.SIG_IGN)
+        atexit.register(signal.signal, signal.SIGIO, signal.SIG_IGN)
+        config = server.cfg
+        owner = (config.uid, config.gid, config.initgroups)
+        # gevent logs a traceback for every connection that ends before its TLS handshake.
+        logs_probes = config.is_ssl and "gevent" in config.worker_class_str.lower()
+        stall_timeout = 0 if logs_probes else max(STALL_SECONDS, config.timeout)
+        self.link = RegistrarLink(
+            settings, os.urandom(32), wants_signal=True, owner=owner, default_stall_timeout=stall_timeout
+        )
         self._server = server
         self._process_id = os.getpid()
         self._due_polls = 0
-        # SIGCHLD never arrives if a preloaded application applies gevent's patches, so the registrar also sends SIGURG.
-        numbers = (signal.SIGTERM, signal.SIGCHLD, signal.SIGURG)
+        # SIGCHLD is the fallback for a system whose sockets send no SIGIO.
+        numbers = (signal.SIGTERM, signal.SIGCHLD, signal.SIGIO)
         self._handlers = {number: signal.getsignal(number) for number in numbers}
         for number in self._handlers:
             signal.signal(number, self._handle)
+        self._handle(signal.SIGIO, None)
 
     def _handle(self, number: int, _: FrameType | None) -> None:
         # A new worker has this handler until it installs its own.

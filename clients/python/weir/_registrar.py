@@ -5,9 +5,11 @@ A worker cannot hold it, because workers are replaced. gunicorn's master cannot,
 
 import contextlib
 import hmac
+import importlib
 import json
 import logging
 import os
+import pwd
 import signal
 import socket
 import sys
@@ -15,13 +17,26 @@ import threading
 import time
 
 import weir
-from weir._registrar_link import LEAVE, READY, remove_socket_file
+from weir._registrar_link import LEAVE, READY, SETTINGS_VARIABLE, is_peer_trusted, remove_socket_file
+from weir._stalls import watch_stalls
 from weir._startup import Startup, current_startup
 
 # A server that stops signals all workers at once. A worker that is still alone after this time is only being replaced.
 _GATHER_SECONDS = 2.0
 # All workers can reach their request limit together. The supervisor keeps the port open while it starts new ones.
 _REPLACEMENT_SECONDS = 15.0
+# A member sends the secret as soon as it has connected.
+_HANDSHAKE_SECONDS = 3.0
+# The workers' user may be unable to read the Python installation, so these modules cannot wait for their first use.
+_LAZY_MODULES = (
+    "weir._registration",
+    "weir._identity",
+    "grpc._channel",
+    "cryptography.hazmat.backends.openssl.backend",
+    "encodings.idna",
+)
+
+_log = logging.getLogger("weir")
 
 
 class _Members:
@@ -33,18 +48,25 @@ class _Members:
         self.connections: set[socket.socket] = set()
         self._staying: set[socket.socket] = set()
         self._secret = secret
+        self._user_id = os.geteuid()
         self._supervisor = supervisor
         self._last_left_at = 0.0
 
     def accept(self, listener: socket.socket) -> None:
         while True:
             with contextlib.suppress(ConnectionError):
-                threading.Thread(target=self._follow, args=(listener.accept()[0],), daemon=True).start()
+                connection = listener.accept()[0]
+                if is_peer_trusted(connection, self._user_id):
+                    threading.Thread(target=self._follow, args=(connection,), daemon=True).start()
+                else:
+                    connection.close()
 
     def _follow(self, connection: socket.socket) -> None:
+        connection.settimeout(_HANDSHAKE_SECONDS)
         if not hmac.compare_digest(_receive(connection, len(self._secret)), self._secret):
             connection.close()
             return
+        connection.settimeout(None)
         self.connections.add(connection)
         self._staying.add(connection)
         while (message := _receive(connection, 1)) == READY:
@@ -79,21 +101,29 @@ def main() -> None:
     # Terminals and systemd signal the whole group, but the members decide when this process ends.
     for name in ("TERM", "INT", "HUP", "QUIT", "USR1", "USR2", "TTIN", "TTOU"):
         signal.signal(signal.Signals[f"SIG{name}"], signal.SIG_IGN)
+    # An inherited listener would keep the server's port open.
+    os.closerange(3, max(map(int, os.listdir("/dev/fd"))) + 1)
     logging.basicConfig(level=logging.INFO, format="%(levelname)s: %(name)s: %(message)s")
-    settings = json.loads(sys.stdin.readline())
+    settings = json.loads(os.environ.pop(SETTINGS_VARIABLE))
     arguments = settings["arguments"]
-    listener = socket.socket(fileno=settings["listener"])
+    listener = socket.socket(fileno=sys.stdin.fileno())
     listener.setblocking(True)
     members = _Members(bytes.fromhex(settings["secret"]), settings["supervisor"])
     threading.Thread(target=members.accept, args=(listener,), daemon=True).start()
     # An explicit address may be translated, and unreachable from this side.
     local = ["localhost"] if arguments.get("address") else []
-    current_startup.set(Startup(members.leaving, lambda address, port: _check_port([*local, address], port)))
+    targets: list[tuple[str, int]] = []
+    current_startup.set(Startup(members.leaving, lambda host, port: targets.append(_find_port([*local, host], port))))
     try:
+        if settings["owner"]:
+            _drop_privileges(*settings["owner"])
         if arguments.get("control_plane"):
             arguments["control_plane"] = weir.ControlPlane(**arguments["control_plane"])
         members.ready.wait()
         registration = weir.register(**arguments)
+        if stall_timeout := settings["stall_timeout"]:
+            for is_stalled in watch_stalls(targets[0], stall_timeout, members.leaving):
+                _report_stall(registration, is_stalled)
         members.leaving.wait()
         # Without members the port is closed already, so waiting saves no request.
         registration.close(settings["drain_timeout"] if members.connections else 0.1)
@@ -101,14 +131,32 @@ def main() -> None:
         for connection in [] if members.leaving.is_set() else list(members.connections):
             with contextlib.suppress(OSError):
                 connection.sendall(f"cannot register {arguments['service']} with Weir: {error}".encode())
-    remove_socket_file(listener.getsockname())
-    if (parent := os.getppid()) == settings["signalled"]:
-        for connection in list(members.connections):
-            with contextlib.suppress(OSError):
-                connection.shutdown(socket.SHUT_WR)
-                os.kill(parent, signal.SIGURG)
+    with contextlib.suppress(PermissionError):
+        remove_socket_file(listener.getsockname())
     # Closes the listener together with the connections, so that no member reconnects to a process that is ending.
     os._exit(0)
+
+
+def _drop_privileges(user_id: int, group_id: int, has_user_groups: bool) -> None:
+    if (user_id, group_id) == (os.geteuid(), os.getegid()):
+        return
+    for module in _LAZY_MODULES:
+        with contextlib.suppress(ImportError):
+            importlib.import_module(module)
+    if has_user_groups:
+        with contextlib.suppress(KeyError):
+            os.initgroups(pwd.getpwuid(user_id).pw_name, group_id)
+    os.setgid(group_id)
+    os.setuid(user_id)
+
+
+def _report_stall(registration: "weir.Registration", is_stalled: bool) -> None:
+    """A very busy server looks like a hung one. If it were unhealthy, requests that could have waited would fail."""
+    registration._set_last_resort(is_stalled)
+    if is_stalled:
+        _log.warning("%s: no worker takes connections, so the instance has weight 0 for now", registration._name())
+    else:
+        _log.info("%s: the workers take connections again", registration._name())
 
 
 def _receive(connection: socket.socket, size: int) -> bytes:
@@ -118,9 +166,9 @@ def _receive(connection: socket.socket, size: int) -> bytes:
         return b""
 
 
-def _check_port(hosts: list[str], port: int) -> None:
+def _find_port(hosts: list[str], port: int) -> tuple[str, int]:
     for host in hosts:
         with contextlib.suppress(OSError), socket.create_connection((host, port), timeout=1):
-            return
+            return host, port
     message = f"nothing listens on port {port} of {hosts[-1]}; check the address and port that the server binds"
     raise weir.RegistrationError("UNAVAILABLE", message)

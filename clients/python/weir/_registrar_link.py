@@ -12,16 +12,21 @@ import json
 import math
 import os
 import socket
-import subprocess
+import struct
 import sys
 import tempfile
 import time
 from collections.abc import Mapping
 from pathlib import Path
+from types import ModuleType
+from typing import Any
 
 from weir._control_plane import ControlPlane, RegistrationError
 
 READY, LEAVE = b"r", b"l"
+SETTINGS_VARIABLE = "_WEIR_REGISTRAR"
+# gunicorn's default for the time after which a worker counts as hung.
+STALL_SECONDS = 30.0
 
 # Ends the cycle if the registrar cannot run at all.
 _MAX_CONNECTIONS = 10
@@ -29,20 +34,25 @@ _PROGRAM = "import sys; sys.path[:] = sys.argv[1:]; from weir._registrar import 
 _OPTIONS = ("address", "id", "namespace", "protocol", "weight", "priority", "metadata", "control_plane", "timeout")
 
 
-def settings_of(service: str, port: int, drain_timeout: float, options: Mapping[str, object]) -> str:
+def settings_of(
+    service: str, port: int, drain_timeout: float, stall_timeout: float | None, options: Mapping[str, object]
+) -> str:
     """Serialises the arguments of an adapter. The registrar validates those that it passes to `register`."""
     arguments = {"service": service, "port": port, **options}
     if unknown := sorted(options.keys() - _OPTIONS):
-        message = f"{unknown[0]} is not an option; use {', '.join(_OPTIONS)} or drain_timeout"
+        message = f"{unknown[0]} is not an option; use {', '.join(_OPTIONS)}, drain_timeout or stall_timeout"
         raise RegistrationError("INVALID_ARGUMENT", message)
     if not isinstance(drain_timeout, int | float):
         raise RegistrationError("INVALID_ARGUMENT", f"drain_timeout must be a number of seconds, not {drain_timeout!r}")
+    if stall_timeout not in (None, 0) and not (isinstance(stall_timeout, int | float) and 1 <= stall_timeout <= 86400):
+        message = f"stall_timeout must be 0, or from 1 to 86400 seconds, not {stall_timeout!r}"
+        raise RegistrationError("INVALID_ARGUMENT", message)
     if (control_plane := options.get("control_plane")) is not None:
         if not isinstance(control_plane, ControlPlane):
             raise RegistrationError("INVALID_ARGUMENT", "control_plane must be a weir.ControlPlane")
         arguments["control_plane"] = dataclasses.asdict(control_plane)
     return json.dumps(
-        {"arguments": arguments, "drain_timeout": drain_timeout},
+        {"arguments": arguments, "drain_timeout": drain_timeout, "stall_timeout": stall_timeout},
         default=lambda value: dict(value) if isinstance(value, Mapping) else os.fspath(value),
     )
 
@@ -50,15 +60,27 @@ def settings_of(service: str, port: int, drain_timeout: float, options: Mapping[
 class RegistrarLink:
     """Links with the same secret `key` share a registrar. `supervisor` is the process that replaces members, if any.
 
-    With `wants_signal`, this process receives SIGURG when the registrar has finished.
+    With `wants_signal`, this process receives SIGIO when it should call `poll`. `owner` has the user and group
+    of the workers, and whether they join the user's other groups.
     """
 
-    def __init__(self, settings: str, key: bytes, supervisor: int | None = None, wants_signal: bool = False) -> None:
+    def __init__(
+        self,
+        settings: str,
+        key: bytes,
+        supervisor: int | None = None,
+        wants_signal: bool = False,
+        owner: tuple[int, int, bool] | None = None,
+        default_stall_timeout: float = STALL_SECONDS,
+    ) -> None:
         self.is_leaving = False
         self.failure = ""
         self._secret = hmac.digest(key, b"secret", "sha256")
         self._settings = {**json.loads(settings), "secret": self._secret.hex(), "supervisor": supervisor}
-        self._settings["signalled"] = os.getpid() if wants_signal else None
+        self._settings["owner"] = owner
+        if self._settings["stall_timeout"] is None:
+            self._settings["stall_timeout"] = default_stall_timeout
+        self._wants_signal = wants_signal
         name = f"weir-{hmac.digest(key, b'name', 'sha256').hex()[:24]}"
         # An abstract socket needs no writable directory.
         self._address = f"\0{name}" if sys.platform == "linux" else os.path.join(tempfile.gettempdir(), name)
@@ -101,14 +123,18 @@ class RegistrarLink:
         while self._connections < _MAX_CONNECTIONS:
             self._connections += 1
             self._start_registrar()
-            connection = socket.socket(socket.AF_UNIX)
+            connection: socket.socket = _unpatched(socket, "socket")(socket.AF_UNIX)
             try:
+                if self._wants_signal:
+                    _signal_when_readable(connection)
                 connection.connect(self._address)
+                if not is_peer_trusted(connection, os.geteuid()):
+                    raise PermissionError("another user has taken the registrar's address")
                 connection.sendall(self._secret)
             except OSError:
                 connection.close()
                 # Another worker may be about to listen. If the refusals go on, a killed registrar has left its file.
-                time.sleep(0.2)
+                _unpatched(time, "sleep")(0.2)
                 if self._connections % 3 == 0:
                     remove_socket_file(self._address)
             else:
@@ -118,7 +144,7 @@ class RegistrarLink:
         raise OSError(f"the registrar has failed {_MAX_CONNECTIONS} times")
 
     def _start_registrar(self) -> None:
-        with socket.socket(socket.AF_UNIX) as listener:
+        with _unpatched(socket, "socket")(socket.AF_UNIX) as listener:
             try:
                 listener.bind(self._address)
             except OSError as error:
@@ -127,11 +153,32 @@ class RegistrarLink:
                 raise
             listener.listen(socket.SOMAXCONN)
             command = [sys.executable, "-c", _PROGRAM, *sys.path]
-            self._process = subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=[listener.fileno()])
-            assert self._process.stdin
             # The settings may contain a token, which other users could read in a command line.
-            with self._process.stdin as pipe:
-                pipe.write(json.dumps({**self._settings, "listener": listener.fileno()}).encode() + b"\n")
+            environment = {**os.environ, SETTINGS_VARIABLE: json.dumps(self._settings)}
+            as_input = (os.POSIX_SPAWN_DUP2, listener.fileno(), 0)
+            _unpatched(os, "posix_spawn")(sys.executable, command, environment, file_actions=[as_input])
+
+
+def _unpatched(module: ModuleType, name: str) -> Any:  # noqa: ANN401
+    """gunicorn's master reconnects in a signal handler, where gevent's replacements cannot wait."""
+    monkey = sys.modules.get("gevent.monkey")
+    return monkey.get_original(module.__name__, name) if monkey else getattr(module, name)
+
+
+def _signal_when_readable(connection: socket.socket) -> None:
+    import fcntl  # Windows lacks this module.
+
+    fcntl.fcntl(connection, fcntl.F_SETOWN, os.getpid())
+    fcntl.fcntl(connection, fcntl.F_SETFL, fcntl.fcntl(connection, fcntl.F_GETFL) | os.O_ASYNC)
+
+
+def is_peer_trusted(connection: socket.socket, user_id: int) -> bool:
+    """Every user can reach an abstract socket. On other systems, the permissions of the socket's file apply."""
+    if sys.platform != "linux":
+        return True
+    credentials = struct.Struct("iII")
+    _, peer, _ = credentials.unpack(connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, credentials.size))
+    return peer in (0, user_id)
 
 
 def remove_socket_file(address: str) -> None:

@@ -30,6 +30,8 @@ _log = logging.getLogger("weir")
 _CALL_SECONDS = 3.0
 _NEXT_REPLICA_SECONDS = 0.05
 _SUPERSEDED_RETRY_SECONDS = 5.0
+# A drain outlasts the restart of a sole replica, but an outage must not use up the application's time to stop.
+_OUTAGE_SECONDS = 5.0
 
 
 def register(
@@ -116,6 +118,7 @@ class Registration:
         self._failures = 0
         self._instance = instance
         self._is_healthy = healthy
+        self._weight = self._usual_weight = instance.weight
         self._grant: api.RegisterResponse | None = None
         self._must_register = True
         self._first_sent_at = time.monotonic()
@@ -186,6 +189,10 @@ class Registration:
         """Does the same as `close`, while the event loop keeps serving requests."""
         return await asyncio.to_thread(self.close, drain_timeout)
 
+    def _set_last_resort(self, is_last_resort: bool) -> None:
+        self._weight = 0 if is_last_resort else self._usual_weight
+        self._wake.set()
+
     def _register_first(self) -> float:
         try:
             return self._refresh()
@@ -214,7 +221,7 @@ class Registration:
     def _refresh(self) -> float:
         """Renews the lease, or registers again. Returns the seconds until the next refresh."""
         health = types.HEALTH_HEALTHY if self._is_healthy else types.HEALTH_UNHEALTHY
-        must_register = self._must_register or health != self._instance.health
+        must_register = self._must_register or (health, self._weight) != (self._instance.health, self._instance.weight)
         # A failure leads to another replica, which may not have received the latest registration.
         self._must_register = True
         if not must_register and self._grant is not None:
@@ -227,7 +234,7 @@ class Registration:
             elif renewed.results[0] == api.LEASE_RESULT_RENEWED:
                 self._must_register = False
                 return self._grant.renew_interval.ToMilliseconds() / 1000
-        self._instance.health = health
+        self._instance.health, self._instance.weight = health, self._weight
         return self._register()
 
     def _register(self) -> float:
@@ -278,6 +285,7 @@ class Registration:
         """Returns whether the drain is safe, and the replica that was asked last."""
         connection = Connection(self._control_plane, self._identity, self._connection.replica)
         refusals, problem, step_ms = 0, "the timeout is 0", 100
+        unreachable, reached_at = 0, time.monotonic()
         try:
             while time.monotonic() < deadline and refusals < self._attempts:
                 wait = Duration()
@@ -289,8 +297,14 @@ class Registration:
                     # A partitioned replica may not know this process, so one refusal is not final.
                     refusals += error.reason in REFUSALS or error.reason == "INSTANCE_NOT_FOUND"
                     problem = str(error)
+                    unreachable += 1
+                    if error.reason != "UNAVAILABLE":
+                        unreachable, reached_at = 0, time.monotonic()
+                    if unreachable >= self._attempts and time.monotonic() - reached_at >= _OUTAGE_SECONDS:
+                        break
                     time.sleep(0.1)
                     continue
+                unreachable, reached_at = 0, time.monotonic()
                 reasons = {pending.reason for pending in report.pending}
                 is_safe = report.outcome == api.DRAIN_OUTCOME_SAFE
                 # Waiting does not help the last instance of a service, unless requests are in flight.

@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, MutableMapping
 from types import FrameType
 from typing import Any
 
+from weir._gunicorn import hooked_settings
 from weir._modes import sigterm_package, warn_of_no_drain
 from weir._registrar_link import RegistrarLink, settings_of
 
@@ -39,15 +40,22 @@ class UvicornMiddleware:
         port: int,
         *,
         drain_timeout: float = 20.0,
+        stall_timeout: float | None = None,
         **options: object,
     ) -> None:
         self.app = app
         self._service, self._port = service, port
-        self._settings = settings_of(service, port, drain_timeout, options)
+        self._settings = settings_of(service, port, drain_timeout, stall_timeout, options)
         self._worker: _Worker | None = None
         self._expects_lifespan = True
         if re.search("--lifespan[ =]off", " ".join(sys.argv)) or os.environ.get("UVICORN_LIFESPAN") == "off":
             self._warn_of_no_lifespan()
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        """`fastapi run` accepts only an instance of FastAPI."""
+        app, fastapi = getattr(self, "app", None), sys.modules.get("fastapi")
+        return app.__class__ if isinstance(app, getattr(fastapi, "FastAPI", ())) else type(self)
 
     def __getattr__(self, name: str) -> Any:  # noqa: ANN401
         # With a function's `__code__`, servers would mistake this object for a function.
@@ -62,7 +70,11 @@ class UvicornMiddleware:
             setattr(self.app, name, value)
 
     async def __call__(self, scope: _Message, receive: _Receive, send: _Send) -> None:
-        if scope["type"] == "lifespan":
+        if hooked := hooked_settings():
+            if self._expects_lifespan and self._settings not in hooked:
+                logging.getLogger("weir").warning("the arguments of gunicorn_hooks replace those of UvicornMiddleware")
+            self._expects_lifespan = False
+        elif scope["type"] == "lifespan":
             self._expects_lifespan = False
             return await (self.app if _is_test_client() else self._run_lifespan)(scope, receive, send)
         if self._expects_lifespan:
@@ -115,7 +127,7 @@ class UvicornMiddleware:
         if os.name != "posix":
             raise RuntimeError("weir.UvicornMiddleware needs Linux or macOS")
         if "gunicorn.arbiter" in sys.modules and os.environ.get("SERVER_SOFTWARE", "").startswith("gunicorn"):
-            raise RuntimeError("under gunicorn, use weir.gunicorn_hooks instead of weir.UvicornMiddleware")
+            raise RuntimeError("under gunicorn, add weir.gunicorn_hooks to the configuration file")
         supervisor = multiprocessing.parent_process()
         # An event loop's signal handlers run even if they are replaced, so they cannot be delayed.
         can_drain = (

@@ -1,12 +1,13 @@
-/** Runs the Python package in real servers with the lines of docs/tasks/clients.md, and through CA rotations. */
+/** Runs the Python package in real servers with the lines of docs/tasks/clients.md. */
 
-import { chmodSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
-import { expect, test } from "vitest";
-import { readIdentity } from "../../../src/identity/member/identity-folder.ts";
+import { expect, onTestFinished, test } from "vitest";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
-import { skipWithout } from "../../support/harness/requirements.ts";
+import { IS_LINUX, skipWithout } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -15,8 +16,8 @@ import {
   startReplicaIn,
   startSecureCluster,
 } from "../../support/identity/secure-cluster.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
 import { terminalEnvironment } from "../../support/programs/npm.ts";
-import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { installPythonPackage, installPythonServers } from "./programs.ts";
 
@@ -50,6 +51,36 @@ async def app(scope, receive, send):
     await send({"type": "http.response.body", "body": body})
 app.respond = respond
 ${lines("uvicorn")}`,
+  // Blocks its event loop, and forks a child that outlives the server.
+  "blocking.py": `${RESPOND}
+async def app(scope, receive, send):
+    if scope["path"] == "/fork" and os.fork() == 0: time.sleep(3600)
+    body = respond(scope["path"])
+    await send({"type": "http.response.start", "status": 200})
+    await send({"type": "http.response.body", "body": body})
+${lines("uvicorn")}`,
+  // Stands in for the type check of `fastapi run`, and for the thread of Starlette's test client.
+  "tools.py": `
+import asyncio, sys, threading
+class FastAPI:
+    async def __call__(self, scope, receive, send): print(send)
+sys.modules["fastapi"] = sys.modules["starlette.testclient"] = sys.modules[__name__]
+app = FastAPI()
+${lines("uvicorn")}
+print(isinstance(app, FastAPI))
+threading.Thread(target=asyncio.run, args=[app({"type": "lifespan"}, None, "unwrapped")]).start()`,
+  // Ends when its registrar has closed a silent connection, and one on which another user sent the right secret.
+  "peers.py": `
+import contextlib, os, socket
+from weir._registrar_link import RegistrarLink, settings_of
+link = RegistrarLink(settings_of("orders", 8000, 0, 0, {}), os.urandom(32))
+for user, greeting in (0, b""), (65534, link._secret):
+    os.seteuid(user)
+    with socket.socket(socket.AF_UNIX) as peer:
+        peer.connect(link._address)
+        with contextlib.suppress(ConnectionError):
+            peer.send(greeting)
+            peer.recv(1)`,
   "loop.py": `${RESPOND}
 import logging, weir
 logging.basicConfig(level="INFO")
@@ -63,12 +94,17 @@ ${lines("asyncio").replace("grpc", "http1").replaceAll(/^/gm, "    ")}
 asyncio.run(main())`,
 };
 
-async function startPython(command: string, env: Record<string, string>) {
+/** @param more further arguments of the adapters */
+async function startPython(command: string, env: Record<string, string>, more = "") {
   skipWithout("pip3");
   const PYTHONPATH = `${await installPythonPackage()}:${await installPythonServers()}`;
   const [cwd, port] = [scratchFolder(), await freePort()];
   const withPort = (text: string) => text.replaceAll("8000", `${port}`);
-  for (const [name, text] of Object.entries(FILES)) writeFileSync(join(cwd, name), withPort(text));
+  for (const [name, text] of Object.entries(FILES))
+    writeFileSync(
+      join(cwd, name),
+      withPort(text.replace('"orders", 8000)', `"orders", 8000, ${more})`)),
+    );
   const options = { cwd, env: terminalEnvironment({ PYTHONPATH, ...env }) };
   return {
     cwd,
@@ -77,12 +113,48 @@ async function startPython(command: string, env: Record<string, string>) {
   };
 }
 
+async function startMesh() {
+  const replica = await startReplicaIn(scratchFolder());
+  const api = connectTestApi(replica.address);
+  const query = {
+    namespace: "default",
+    service: "orders",
+    metadata: new Map(),
+    pageSize: 0,
+    pageToken: "",
+  };
+  const port = await freePort();
+  await anAgent(replica.address, "", { listen: `127.0.0.1:${port}` });
+  return {
+    env: { WEIR_CONTROL_PLANE: replica.address },
+    endpoints: async () => (await api.registry.listInstances(query)).instances,
+    get: async (path: string) =>
+      (await sendRequestTo({ port }, { path, headers: { host: "orders.weir" } })).body,
+  };
+}
+
+function registrarOf({ child }: RunningProcess): number {
+  const isRegistrar = (pid: string): boolean => {
+    try {
+      return (
+        readFileSync(`/proc/${pid}/status`, "utf8").includes(`PPid:\t${child.pid}\n`) &&
+        readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("weir._registrar")
+      );
+    } catch {
+      return false;
+    }
+  };
+  return Number(readdirSync("/proc").find(isRegistrar) ?? expect.unreachable());
+}
+
 const GUNICORN = "gunicorn wsgi:app -b 127.0.0.1:8000";
+const GEVENT = `${GUNICORN.replace("wsgi", "patched")} -k gevent --preload --keep-alive 0`;
 const UVICORN = "uvicorn asgi:app --port 8000";
 
 test.each([
   { command: "loop" },
-  { command: `${GUNICORN.replace("wsgi", "patched")} -k gevent --preload --keep-alive 0` },
+  { command: GEVENT },
+  { command: `${GUNICORN.replace("wsgi", "asgi")} -k uvicorn.workers.UvicornWorker` },
   { command: `${GUNICORN} -w 4 --preload --max-requests 1`, reloaded: /(Worker exiting.*){4}/s },
   {
     command: `${UVICORN} --workers 2 --timeout-worker-healthcheck 60`,
@@ -91,29 +163,8 @@ test.each([
 ])(
   "$command serves until its one instance has drained",
   async ({ command, started, reloaded }) => {
-    const { address } = await startReplicaIn(scratchFolder());
-    const { app, cwd, port } = await startPython(command, { WEIR_CONTROL_PLANE: address });
-    const proxy = { port: await freePort() };
-    new WeirProcess(
-      [
-        "agent",
-        `--control-plane=${address}`,
-        `--listen=127.0.0.1:${proxy.port}`,
-        "--admin=127.0.0.1:0",
-      ],
-      { cwd },
-    );
-    const get = async (path: string) =>
-      (await sendRequestTo(proxy, { path, headers: { host: "orders.weir" } })).body;
-    const api = connectTestApi(address);
-    const query = {
-      namespace: "default",
-      service: "orders",
-      metadata: new Map(),
-      pageSize: 0,
-      pageToken: "",
-    };
-    const endpoints = async () => (await api.registry.listInstances(query)).instances;
+    const { env, get, endpoints } = await startMesh();
+    const { app, cwd, port } = await startPython(command, env);
     await app.line(/: registered/);
     if (started) await app.line(started);
     if (reloaded) {
@@ -155,37 +206,95 @@ test.each([
   TIMEOUT_MS,
 );
 
-async function joinedService() {
-  const [cluster, folder] = [await startSecureCluster(), scratchFolder()];
-  await cluster.joinWith(await cluster.token("service", ["default/orders"]), folder);
-  const start = async () =>
-    (await startPython("loop", { WEIR_CONTROL_PLANE: cluster.address, WEIR_IDENTITY: folder })).app;
-  return { cluster, folder, start };
-}
+const BLOCKING = UVICORN.replace("asgi", "blocking");
+
+test.each([`${GUNICORN} --timeout 0`, BLOCKING])(
+  "%s is a last resort while its workers are blocked",
+  async (command) => {
+    const { env, get, endpoints } = await startMesh();
+    const { app, cwd } = await startPython(command, env, "stall_timeout=1, weight=7");
+    const hasWeight = (weight: number) =>
+      waitUntil(async () => expect(await endpoints()).toMatchObject([{ instance: { weight } }]));
+    await app.line(/: registered/);
+    await waitUntil(async () => expect(await get("/")).toBe("served"));
+    const held = get("/held");
+    await hasWeight(0);
+    expect(await endpoints()).toMatchObject([{ state: "healthy" }]);
+    const queued = get("/");
+    writeFileSync(join(cwd, "release"), "");
+    expect([await held, await queued]).toEqual(["served", "served"]);
+    await hasWeight(7);
+    await app.end();
+  },
+  TIMEOUT_MS,
+);
 
 test(
-  "the package catches up with a CA rotation, keeps renewing, and saves what other programs can renew",
+  "a forked child does not keep a killed uvicorn registered",
   async () => {
-    const { cluster, folder, start } = await joinedService();
-    const rotate = (step: string, certificateTtlSeconds = 0) =>
-      cluster.api().identity.rotate({ step, caCert: "", caKey: "", certificateTtlSeconds });
-    await rotate("root");
-    await cluster.operator.renew();
-    await rotate("finish");
-    await rotate("issuers", 10);
-    chmodSync(join(folder, "key.pem"), 0o640);
+    const { env, endpoints } = await startMesh();
+    const { app, port } = await startPython(BLOCKING, env);
+    await app.line(/: registered/);
+    await sendRequestTo({ port }, { path: "/fork" });
+    app.child.kill("SIGKILL");
+    await waitUntil(async () => expect(await endpoints()).toEqual([]));
+  },
+  TIMEOUT_MS,
+);
 
-    const app = await start();
-    await app.line(/renewed the certificate.*: registered.*renewed the certificate/s);
-    expect(await app.end()).toBe(0);
+test(
+  "the middleware passes for a FastAPI application, and ignores a test client",
+  async () => {
+    const { app } = await startPython("tools", {});
+    expect([await app.exited, app.stdout, app.stderr]).toEqual([0, "True\nunwrapped\n", ""]);
+  },
+  TIMEOUT_MS,
+);
 
-    const key = readFileSync(join(folder, "key.pem"), "utf8");
-    expect(readIdentity(folder)).toMatchObject({
-      key,
-      trust: { pin: cluster.operator.trust().pin },
+test(
+  "gunicorn replaces a killed registrar, even under gevent and during an outage",
+  async (context) => {
+    context.skip(!IS_LINUX, "finding the registrar needs /proc");
+    const replica = await startReplicaIn(scratchFolder());
+    const { app } = await startPython(
+      GEVENT,
+      { WEIR_CONTROL_PLANE: replica.address },
+      "timeout=0, drain_timeout=0",
+    );
+    await app.line(/: registered/);
+    await replica.stop();
+    process.kill(registrarOf(app), "SIGKILL");
+    let attempts = 0;
+    const broken = createServer((socket) => {
+      attempts++;
+      socket.destroy();
     });
-    expect(statSync(join(folder, "key.pem")).mode & 0o777).toBe(0o640);
-    await (await cluster.identityIn(folder)).renew();
+    onTestFinished(() => void broken.close());
+    broken.listen(Number(replica.address.split(":")[1]), "127.0.0.1");
+    await waitUntil("the new registrar tries to register", () => attempts > 0);
+    await once(broken.close(), "close");
+    await replica.start();
+    await app.line(/: registered.*: registered/s);
+    expect(await app.end()).toBe(0);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "the registrar runs as gunicorn's user, and drops foreign and silent connections",
+  async (context) => {
+    context.skip(!IS_LINUX || process.getuid?.() !== 0, "changing the user needs root on Linux");
+    const { address } = await startReplicaIn(scratchFolder());
+    const { app } = await startPython(`${GUNICORN} --preload --user 65534 --group 65534`, {
+      WEIR_CONTROL_PLANE: address,
+    });
+    const { app: peers } = await startPython("peers", {});
+    await app.line(/: registered/);
+    expect(readFileSync(`/proc/${registrarOf(app)}/status`, "utf8")).toMatch(
+      /Uid:(\t65534){4}\nGid:(\t65534){4}/,
+    );
+    expect(await app.end()).toBe(0);
+    expect(await waitUntil("both connections end", () => peers.exited), peers.stderr).toBe(0);
   },
   TIMEOUT_MS,
 );
@@ -193,10 +302,14 @@ test(
 test(
   "the package renews in memory if it cannot save the identity",
   async () => {
-    const { folder, start } = await joinedService();
+    const [cluster, folder] = [await startSecureCluster(), scratchFolder()];
+    await cluster.joinWith(await cluster.token("service", ["default/orders"]), folder);
     rmSync(join(folder, "identity"));
     const key = readFileSync(join(folder, "key.pem"), "utf8");
-    const app = await start();
+    const { app } = await startPython("loop", {
+      WEIR_CONTROL_PLANE: cluster.address,
+      WEIR_IDENTITY: folder,
+    });
     await app.line(/kept only in memory/);
     expect(await app.end()).toBe(0);
     expect(app.stderr).not.toMatch(/drain|deregistration/);

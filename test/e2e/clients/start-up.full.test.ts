@@ -1,4 +1,4 @@
-/** The start-up of the Python and Go packages. `npm run e2e -- clients` also waits for certificates to expire. */
+/** The start and stop of the Python and Go packages. `npm run e2e -- clients` also waits for certificates to expire. */
 import { spawnSync } from "node:child_process";
 import { chmodSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -7,8 +7,9 @@ import { idAndHolderOf, readIdentity } from "../../../src/identity/member/identi
 import { freePort } from "../../support/harness/free-port.ts";
 import { skipWithout } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
-import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
-import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { startReplicaIn, startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { installProgramsOrSkip } from "../harness/needs.ts";
 import { Stage } from "../harness/stage.ts";
 import { checkLateControlPlane } from "./late-control-plane.ts";
@@ -23,24 +24,23 @@ test("the packages wait for a control plane whose name or port is not available 
   expect(shortfalls).toEqual([]);
 });
 
-test("the packages catch up with a missed CA rotation, keep the stored format, and report a revocation", async (context) => {
+test("the packages catch up with a missed CA rotation, keep renewing in the stored format, and report a revocation", async (context) => {
   await installProgramsOrSkip(context, buildPackageClients);
   const clients = await buildPackageClients();
   const cluster = await startSecureCluster();
-  const weir = async (...args: string[]): Promise<void> => {
-    const access = ["--server", cluster.address, "--identity", cluster.operatorFolder];
-    const command = new WeirProcess([...args, ...access]);
-    expect(await command.exited, command.stderr).toBe(0);
-  };
+  const rotate = (step: string, certificateTtlSeconds = 0) =>
+    cluster.api().identity.rotate({ step, caCert: "", caKey: "", certificateTtlSeconds });
   for (const { name } of clients)
     await cluster.joinWith(
       await cluster.token("service", [`default/${name}`]),
       join(cluster.folder, name),
     );
-  await weir("ca", "rotate");
-  await weir("ca", "rotate", "--finish");
+  await rotate("root");
+  await cluster.operator.renew();
+  await rotate("finish");
+  await rotate("issuers", 10);
 
-  for (const { name, command } of clients) {
+  const checks = clients.map(async ({ name, command }) => {
     const folder = join(cluster.folder, name);
     const instance = { namespace: "default", service: name, id: "own", port: await freePort() };
     const args = [`WEIR_IDENTITY=${folder}`, ...command(instance, cluster.address)];
@@ -48,10 +48,12 @@ test("the packages catch up with a missed CA rotation, keep the stored format, a
     chmodSync(join(folder, "key.pem"), 0o640);
     const service = new RunningProcess("env", args, {});
     await service.line(/^registered$/m);
+    const first = readIdentity(folder)?.key;
+    await waitUntil(`${name} renews again`, () => readIdentity(folder)?.key !== first);
     expect(await service.end(), name).toBe(0);
 
     const saved = readIdentity(folder) ?? expect.unreachable();
-    expect(saved.trust.pin, name).not.toBe(former?.trust.pin);
+    expect(saved.trust.pin, name).toBe(cluster.operator.trust().pin);
     expect(saved.replicas, name).toEqual(former?.replicas);
     const files = ["ca.pem", "key.pem", "cert.pem"].map((file) =>
       readFileSync(join(folder, file), "utf8"),
@@ -59,9 +61,31 @@ test("the packages catch up with a missed CA rotation, keep the stored format, a
     expect(files, name).toEqual([saved.trust.roots, saved.key, saved.certificates[0]]);
     expect(statSync(join(folder, "key.pem")).mode & 0o777, name).toBe(0o640);
 
-    await weir("token", "revoke", idAndHolderOf(saved).holder);
+    await (await cluster.identityIn(folder)).renew();
+
+    await cluster
+      .api()
+      .identity.revoke({ name: idAndHolderOf(saved).holder, all: false, validateOnly: false });
     const refused = new RunningProcess("env", args, {});
     expect(await refused.exited, name).toBe(1);
     expect(refused.stderr, name).toContain("revoked");
+  });
+  await Promise.all(checks);
+});
+
+test("the packages give up a drain when no replica accepts connections", async (context) => {
+  await installProgramsOrSkip(context, buildPackageClients);
+  const replica = await startReplicaIn(scratchFolder());
+  const port = await freePort();
+  const services = (await buildPackageClients()).map(({ name, command }) => {
+    const instance = { namespace: "default", service: name, id: "own", port };
+    return new RunningProcess("env", ["DRAIN_SECONDS=3600", ...command(instance, replica.address)]);
+  });
+  for (const service of services) await service.line(/^registered$/m);
+  await replica.stop();
+  for (const service of services) service.child.kill("SIGTERM");
+  for (const service of services) {
+    await service.line(/the drain did not complete/);
+    expect(await service.exited).toBe(0);
   }
 });

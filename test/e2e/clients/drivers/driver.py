@@ -17,5 +17,7 @@ with weir.register(service, int(port), id=id, namespace=namespace) as registrati
     threading.Thread(target=follow_health, daemon=True).start()
     print("registered", flush=True)
     weir.wait_for_signal()
+    if seconds := os.environ.get("DRAIN_SECONDS"):
+        registration.close(int(seconds))
 # A normal exit would wait for the lock of standard input.
 os._exit(0)

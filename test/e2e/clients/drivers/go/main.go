@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"strconv"
 	"syscall"
+	"time"
 
 	"weir.dev/mesh"
 )
@@ -30,7 +31,13 @@ func main() {
 	}()
 	fmt.Println("registered")
 	<-ctx.Done()
-	if err := registration.Close(context.Background()); err != nil {
+	drain := context.Background()
+	if seconds, err := strconv.Atoi(os.Getenv("DRAIN_SECONDS")); err == nil {
+		limited, cancel := context.WithTimeout(drain, time.Duration(seconds)*time.Second)
+		defer cancel()
+		drain = limited
+	}
+	if err := registration.Close(drain); err != nil {
 		log.Print(err)
 	}
 }
