@@ -21,7 +21,7 @@ services:
       test: [CMD, wget, -q, -Y, "off", -O, /dev/null, "http://127.0.0.1:15000/ready"]
     # The folders are mounted, because the host replaces the socket and resolv.conf with new files.
     volumes:
-      - "${DOCKER_SOCKET:-/run/docker.sock}/..:/host${DOCKER_SOCKET:-/run/docker.sock}/..:ro"
+      - "${DOCKER_SOCKET:-/run}${DOCKER_SOCKET:+/..}:/host${DOCKER_SOCKET:-/run}${DOCKER_SOCKET:+/..}:ro"
       - /etc:/host/etc:ro
       - agent:/var/lib/weir
   gateway:

@@ -157,13 +157,16 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
   });
 
   test("follows Docker's health, and refuses connections to a TCP service that is down", async () => {
-    const { web, run, call, lists } = await aDockerHost();
+    const { web, run, call, lists, redirected } = await aDockerHost();
     const container = await run("a", 3, { labels: { protocol: "tcp" } });
     await lists("a healthy");
     for (const step of ["unhealthy", "pause"] as const) {
       container.play(step);
       await lists("a unhealthy");
       await waitUntil(() => expect(call(web)).rejects.toThrow("ECONNREFUSED"));
+      await waitUntil(() =>
+        expect(postFrom(web, redirected(container.address))).rejects.toThrow("ECONNREFUSED"),
+      );
       container.play("healthy");
       await answers(() => call(web), "200 a undefined");
     }

@@ -12,7 +12,7 @@ import { ContainerDns } from "./container-dns.ts";
 import { ContainerNames } from "./container-names.ts";
 import type { Containers } from "./containers.ts";
 import { DNS_PORT } from "./core/bridge-rules.ts";
-import { readHostNameServers } from "./io/host-name-servers.ts";
+import { followNameServers } from "./io/host-name-servers.ts";
 import { HostNetwork, type NetworkTool, runNetworkTool } from "./io/host-network.ts";
 import { openAddressFile } from "./io/state-files.ts";
 import type { ContainerDependencies } from "./managed-container.ts";
@@ -50,7 +50,7 @@ export async function openBridge(
   cleanup: CleanupStack,
 ): Promise<() => string | undefined> {
   const { clock, log, engine, containers, host, cache } = deps;
-  const { networkTool = runNetworkTool, nameServers: readNameServers = readHostNameServers } =
+  const { networkTool = runNetworkTool, nameServers: readNameServers = followNameServers() } =
     options;
   let nameServers = readNameServers();
   const subnet = deps.config().docker;
@@ -69,19 +69,15 @@ export async function openBridge(
   const network = new HostNetwork(subnet, networkTool);
   cleanup.defer(() => network.remove());
   await network.ensure();
+  // Closed ports are not reported as faults, because an address outlives the containers that called it.
+  const servicePorts = new ServicePortManager(deps.plane, clock, log, host.config.keepTcpPortsOpen);
   const addresses: ServiceAddresses = new ServiceAddresses({
     subnet,
     clock,
     log,
     network,
     plane: host.proxy.plane,
-    // Closed ports are not reported as faults, because an address outlives the containers that called it.
-    servicePorts: new ServicePortManager(
-      host.proxy.plane,
-      clock,
-      log,
-      host.config.keepTcpPortsOpen,
-    ),
+    servicePorts,
     file: openAddressFile(cache, subnet.cidr, log),
     localPortsOf: (service) => containers.portsOf(service),
     accept: (socket, called, refused) => void calls.serve(socket, called, refused),
@@ -92,6 +88,8 @@ export async function openBridge(
     gateway: subnet.gateway,
     log,
     network,
+    servicePorts,
+    plane: deps.plane,
     holders: () => containers.history.all,
     accept: (socket, called, refused) => void calls.serve(socket, called, refused),
   });

@@ -1,9 +1,13 @@
 import type { Socket } from "node:net";
+import type { DataPlane } from "../../../proxy/data-plane.ts";
 import { createRefusalLogger } from "../../../proxy/tcp/tcp-listener.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
+import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import { type Listener, listen } from "../../../shared/listener/listen.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
+import type { ServicePortManager } from "../application/service-ports.ts";
+import type { Redirect } from "./core/bridge-rules.ts";
 import type { AddressHolder } from "./core/projects.ts";
 import type { HostNetwork } from "./io/host-network.ts";
 
@@ -15,11 +19,21 @@ export interface CalledAddress {
   readonly port: number;
 }
 
+interface WantedListener extends CalledAddress {
+  /** The service of the address's latest holder, if the port is a TCP port. */
+  readonly tcpService: ServiceKey | undefined;
+}
+
+type OpenListener = Redirect & Pick<Listener, "stop">;
+
 export interface ContainerAddressOptions {
   readonly gateway: string;
   readonly log: Log;
   readonly network: HostNetwork;
-  holders(): Iterable<AddressHolder>;
+  readonly plane: DataPlane;
+  readonly servicePorts: ServicePortManager;
+  /** Returns the holders of all addresses, the latest first. */
+  holders(): readonly AddressHolder[];
   accept(socket: Socket, called: CalledAddress, refused: (why: string) => void): void;
 }
 
@@ -28,8 +42,8 @@ export class ContainerAddresses {
   /** Why the last review has failed. */
   problem: string | undefined;
   readonly #options: ContainerAddressOptions;
-  /** By `ADDRESS:PORT`. Node cannot read a redirected connection's original destination, so the listener implies it. */
-  readonly #listeners = new Map<string, CalledAddress & { readonly listener: Listener }>();
+  /** Node cannot read a redirected connection's original destination, so the listener implies it. */
+  readonly #listeners = new Map<string, OpenListener>();
   readonly #work = new SerialQueue();
   #isStopped = false;
 
@@ -47,39 +61,70 @@ export class ContainerAddresses {
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#work.run(() =>
-      Promise.all(Array.from(this.#listeners.values(), ({ listener }) => listener.stop())),
+      Promise.all(Array.from(this.#listeners.values(), ({ stop }) => stop())),
     );
   }
 
   async #apply(): Promise<void> {
     const { holders, network } = this.#options;
-    const wanted = new Map<string, CalledAddress>();
-    for (const {
-      container: { address },
-      membership,
-    } of holders())
-      for (const { port } of membership?.local?.instance.ports ?? [])
-        wanted.set(`${address}:${port}`, { address, port });
-    for (const [key, called] of wanted)
-      if (!this.#listeners.has(key))
-        this.#listeners.set(key, { ...called, listener: await this.#listen(key, called) });
-    const unused = [...this.#listeners].filter(([key]) => !wanted.has(key));
-    const used = [...this.#listeners].filter(([key]) => wanted.has(key));
-    await network.redirect(
-      "containers",
-      used.map(([, { address, port, listener }]) => ({ address, port, listen: listener.bound })),
-    );
-    for (const [key, { listener }] of unused) {
+    const wanted = new Map(listenersFor(holders()).map((one) => [JSON.stringify(one), one]));
+    for (const [key, one] of wanted)
+      if (!this.#listeners.has(key)) this.#listeners.set(key, await this.#listen(one));
+    const used = [...this.#listeners].flatMap(([key, one]) => (wanted.has(key) ? one : []));
+    await network.redirect("containers", used);
+    for (const [key, { stop }] of this.#listeners) {
+      if (wanted.has(key)) continue;
       this.#listeners.delete(key);
-      void listener.stop(RETIRED_GRACE_MS);
+      void stop(RETIRED_GRACE_MS);
     }
   }
 
-  #listen(key: string, called: CalledAddress): Promise<Listener> {
+  async #listen({ address, port, tcpService }: WantedListener): Promise<OpenListener> {
     const { gateway, log, accept } = this.#options;
-    const refused = createRefusalLogger(log, called.address, key);
-    return listen(`${gateway}:0`, { name: `calls to ${key}`, flag: "--docker" }, (socket) =>
-      accept(socket, called, refused),
+    const refused = createRefusalLogger(log, address, `${address}:${port}`);
+    const options = { name: `calls to ${address}:${port}`, flag: "--docker" };
+    const listener = await listen(`${gateway}:0`, options, (socket) =>
+      accept(socket, { address, port }, refused),
     );
+    const unfollow = tcpService ? this.#refuseWhileDown(listener, tcpService) : undefined;
+    const stop = (graceMs?: number): Promise<void> => {
+      unfollow?.();
+      return listener.stop(graceMs);
+    };
+    return { address, port, listen: listener.bound, stop };
   }
+
+  /** @returns a function that ends the updates */
+  #refuseWhileDown({ bound, setAccepting }: Listener, key: ServiceKey): () => void {
+    const { plane, servicePorts } = this.#options;
+    const { namespace, service } = splitServiceKey(key);
+    const entry = plane.table.subscribe(namespace, service);
+    // A follower keeps the subscription from expiring.
+    const release = entry && plane.table.follow(entry, () => undefined);
+    const unfollow = servicePorts.follow({
+      address: bound,
+      service: key,
+      destination: {},
+      isTcp: true,
+      waitsForEndpoints: false,
+      setAccepting,
+    });
+    return () => {
+      unfollow();
+      release?.();
+    };
+  }
+}
+
+function listenersFor(holders: readonly AddressHolder[]): WantedListener[] {
+  const wanted = new Map<string, WantedListener>();
+  for (const {
+    container: { address },
+    membership,
+  } of holders.toReversed())
+    for (const { port, protocol } of membership?.local?.instance.ports ?? []) {
+      const tcpService = protocol === "tcp" ? membership?.service : undefined;
+      wanted.set(`${address}:${port}`, { address, port, tcpService });
+    }
+  return [...wanted.values()];
 }

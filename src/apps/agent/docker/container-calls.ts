@@ -6,7 +6,6 @@ import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { CalledAddress } from "./container-addresses.ts";
 import type { Containers } from "./containers.ts";
-import type { Container } from "./core/container.ts";
 import {
   excludedProjects,
   findAddressee,
@@ -31,7 +30,7 @@ interface CallTarget {
 /** Hands each connection to the proxy of the calling container's service, which gives the call its identity. */
 export class ContainerCalls {
   readonly #deps: Dependencies;
-  #subsets = new WeakMap<Container, Map<ServiceKey, LabelSubset | undefined>>();
+  #subsets = new WeakMap<KnownContainer, Map<ServiceKey, LabelSubset | undefined>>();
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -69,7 +68,7 @@ export class ContainerCalls {
     const proxy = await this.#deps.proxies.open(caller.membership.service).catch(errorMessage);
     if (typeof proxy === "string") return refuse(proxy);
     const subsetOf = (service: ServiceKey): LabelSubset | undefined =>
-      this.#subsetOf(caller.container, service);
+      this.#subsetOf(caller, service);
     proxy.serve(socket, target.host, refused, () => ({ instance: target.instance?.(), subsetOf }));
   }
 
@@ -89,7 +88,7 @@ export class ContainerCalls {
   }
 
   /** The result is cached, because each subset object has its own balancer. */
-  #subsetOf(caller: Container, service: ServiceKey): LabelSubset | undefined {
+  #subsetOf(caller: KnownContainer, service: ServiceKey): LabelSubset | undefined {
     const subsets = this.#subsets.get(caller) ?? new Map<ServiceKey, LabelSubset | undefined>();
     if (!subsets.has(service)) {
       const without = excludedProjects(caller, service, this.#deps.containers.known).map(

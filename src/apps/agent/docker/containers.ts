@@ -3,11 +3,12 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { DockerProblem } from "../../../shared/core/status-report.ts";
 import { ComposeDeploys } from "./compose-deploys.ts";
 import { AddressHistory } from "./core/address-history.ts";
-import { type Container, type SentSignal, SIGNAL } from "./core/container.ts";
+import type { Container, SentSignal } from "./core/container.ts";
 import { isolationWarnings } from "./core/project-warnings.ts";
 import type { KnownContainer } from "./core/projects.ts";
 import { groupCallersFirst } from "./core/stop-order.ts";
 import { isContainerAddress } from "./core/subnet.ts";
+import { completeShutdownStops } from "./engine-shutdown.ts";
 import { type ContainerDependencies, ManagedContainer } from "./managed-container.ts";
 
 /** How long a call from an unknown address waits, because a container can call before Docker reports its start. */
@@ -18,9 +19,6 @@ const MAX_WAITING = 1_000;
 
 /** Pooled connections do not end by themselves, so a longer drain would only prolong a restart of the agent. */
 const TCP_SHUTDOWN_DRAIN_MS = 1_000;
-
-/** The longest time by which Docker's stop of a container follows its stop of the agent at a shutdown. */
-const SHUTDOWN_LAG_MS = 3_000;
 
 /** The containers that are on the bridge or have Weir labels. */
 export class Containers {
@@ -165,8 +163,7 @@ export class Containers {
   async leave(): Promise<void> {
     this.#isLeaving = true;
     this.#deploys.stop();
-    this.review();
-    const announced = this.#waitForShutdownStops();
+    const announced = completeShutdownStops(this, this.#deps);
     const { all } = this;
     const isTcp = ({ membership }: ManagedContainer): boolean =>
       membership?.local?.instance.ports.some(({ protocol }) => protocol === "tcp") === true;
@@ -174,25 +171,7 @@ export class Containers {
     await this.#leaveCallersFirst(all.filter((one) => !isTcp(one)));
     await Promise.all(all.filter(isTcp).map((one) => one.leave(TCP_SHUTDOWN_DRAIN_MS)));
     await announced;
-    await Promise.all(all.map((one) => one.leave(0)));
-  }
-
-  /** If Docker is shutting down, waits until it has announced every stop for which the agent must send a signal. */
-  async #waitForShutdownStops(): Promise<void> {
-    const { clock, engine } = this.#deps;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const isAwaited = ({ container, isStopping }: ManagedContainer): boolean =>
-      container.pid > 0 &&
-      container.state === "running" &&
-      container.stopSignal === SIGNAL.cont &&
-      !isStopping;
-    const check = (): void => {
-      if (!this.all.some(isAwaited)) resolve();
-    };
-    this.observe(check);
-    check();
-    engine.negotiate().then(resolve, () => undefined);
-    await promise.finally(clock.after(SHUTDOWN_LAG_MS, resolve));
+    await Promise.all(all.map((one) => one.leave(0).then(() => one.signalled())));
   }
 
   /** A request that is being drained may call other local services, so those services must still be registered. */

@@ -177,9 +177,9 @@ export class EngineFollower {
   }
 
   #handle({ Type, Action, Actor: { ID, Attributes }, timeNano }: EngineEvent): void {
-    const id =
-      Type === "network" ? Attributes["name"] === NETWORK_NAME && Attributes["container"] : ID;
+    const id = Type === "network" ? Attributes["container"] : ID;
     if (!id) return;
+    if (Type === "network" && Attributes["name"] !== NETWORK_NAME) return void this.#refresh(id);
     const atMs = timeNano / 1e6;
     const followed = this.#entryOf(id);
     const { container, signals } = followed;

@@ -89,7 +89,8 @@ export function readMembership(
       "service",
       "cannot be used in another container's network namespace; move the labels to the container that network_mode names",
     );
-  if (!container.isOnBridge)
+  // Before Docker 25, Compose connects further networks after the creation, and no event reports that.
+  if (!container.isOnBridge && container.state !== "created")
     throw labelError(
       "service",
       `needs the Docker network ${NETWORK_NAME}; add it to the container's networks`,

@@ -1,5 +1,6 @@
 /** The agent of a Docker host. See docs/internals/adr/0021-docker-containers-by-label.md. */
 
+import { proberByKind } from "../../../client/prober-by-kind.ts";
 import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import { type CleanupStack, startWithCleanup } from "../../../shared/process/cleanup-stack.ts";
@@ -16,6 +17,7 @@ import { machinePages, programView } from "../machine/pages.ts";
 import type { ConfigChange } from "../runtime/change.ts";
 import { adminListener } from "../runtime/io/admin-listeners.ts";
 import { applyProcessLimits } from "../runtime/io/process-limits.ts";
+import { PROBERS_BY_KIND } from "../runtime/io/request-dependencies.ts";
 import { ListenerSet } from "../runtime/listener-set.ts";
 import {
   openRuntime,
@@ -186,6 +188,7 @@ async function serveContainers(
     engine,
     processes: new HostProcesses(),
     plane: host.proxy.plane,
+    prober: proberByKind(PROBERS_BY_KIND),
     proxies,
     config,
     isSecured: joined !== undefined,

@@ -5,6 +5,7 @@ import type { OpenRequest } from "../../../proxy/request/inbound-path.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { DockerProblem } from "../../../shared/core/status-report.ts";
 import type { Log } from "../../../shared/log/log.ts";
+import type { Prober } from "../../../shared/probe/prober.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
@@ -33,6 +34,7 @@ export interface ContainerDependencies {
   readonly log: Log;
   readonly engine: DockerEngine;
   readonly processes: HostProcesses;
+  readonly prober: Prober;
   /** The host's own data plane, which looks up services. */
   readonly plane: DataPlane;
   readonly proxies: ServiceProxies;
@@ -86,7 +88,7 @@ export class ManagedContainer {
   /** Applies a new state, or applies new settings to the known state. Never rejects. */
   update(container: Container = this.container, signals?: readonly SentSignal[]): Promise<void> {
     this.container = container;
-    this.#signal.update(container, this.#order.agentStopping.aborted, signals);
+    this.#signal.update(container, signals);
     this.#readLabels();
     const known = this.#registration;
     if (
@@ -102,7 +104,15 @@ export class ManagedContainer {
     this.#maxDrainMs = maxDrainMs;
     this.#isLeaving = true;
     await this.update(container);
+  }
+
+  /** Resolves when no request to Docker is pending for this container. */
+  async signalled(): Promise<void> {
     await this.#signal.sending;
+  }
+
+  noteDockerStopping(): void {
+    this.#signal.noteDockerStopping();
   }
 
   /** Whether only Docker's first health check keeps the container from serving. */
@@ -170,12 +180,10 @@ export class ManagedContainer {
     const ended = AbortSignal.any([exited.signal, this.#order.agentStopping]);
     let checked: Promise<boolean> | undefined;
     const keepsServing = (): Promise<boolean> => {
-      checked ??= this.#signal
-        .isIgnored(local.instance.ports[0]?.port ?? 0, ended)
-        .then((isIgnored) => {
-          if (isIgnored) this.#order.resumeCallers(this);
-          return isIgnored;
-        });
+      checked ??= this.#signal.isIgnored(local.probe?.target, ended).then((isIgnored) => {
+        if (isIgnored) this.#order.resumeCallers(this);
+        return isIgnored;
+      });
       return checked;
     };
     const unwatch = this.#order.watchDrain(

@@ -12,12 +12,12 @@ export function admitStartingContainers(
   containers: Containers,
   { plane: { table } }: Pick<ContainerDependencies, "plane">,
 ): () => void {
-  const isAlone = ({ container }: ManagedContainer, key: ServiceKey): boolean => {
+  const isAlone = (starting: ManagedContainer, key: ServiceKey): boolean => {
     const { namespace, service } = splitServiceKey(key);
     const entry = table.subscribe(namespace, service);
     // Without a first update, no control plane can accept the container either.
     if (entry?.origin === "waiting") return false;
-    const excluded = excludedProjects(container, key, containers.known);
+    const excluded = excludedProjects(starting, key, containers.known);
     // Replicas that start together are all admitted, so that the first one does not get the whole load.
     const unproven = containers
       .membersOf(key)

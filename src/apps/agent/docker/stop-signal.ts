@@ -1,25 +1,26 @@
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
-import { tcpProber } from "../../../shared/probe/tcp-prober.ts";
+import type { ProbeTarget } from "../../../shared/probe/prober.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import { type Container, type ContainerStop, findStop, type SentSignal } from "./core/container.ts";
 import type { ContainerDependencies } from "./managed-container.ts";
 
-/** An application that still accepts connections after these checks is taken to ignore its signal. */
+/** An application that passes all these probes is taken to ignore its signal. */
 const LISTENING_CHECKS = { count: 4, intervalMs: 500 };
 
-/** When Docker shuts down, the agent stops together with the containers, and no replacement follows a drain. */
-const SHUTDOWN_DRAIN_MS = 500;
-
-type Dependencies = Pick<ContainerDependencies, "clock" | "log" | "engine" | "processes">;
+type Dependencies = Pick<
+  ContainerDependencies,
+  "clock" | "log" | "engine" | "processes" | "prober"
+>;
 
 /** Sends a container the stop signal that SIGCONT has replaced, and observes its effect. */
 export class StopSignal {
-  /** Resolves when the latest signal has been sent. */
+  /** Set while Docker has yet to confirm a signal. */
   sending: Promise<void> | undefined;
   readonly #deps: Dependencies;
   #container: Container;
   #reported: readonly SentSignal[] = [];
   #sent: readonly SentSignal[] = [];
+  #isDockerStopping = false;
   #cancelDeadline: (() => void) | undefined;
 
   constructor(container: Container, deps: Dependencies) {
@@ -33,15 +34,23 @@ export class StopSignal {
   }
 
   /** The deadline has its own timer, because a drain can overrun while the control plane hangs. */
-  update(container: Container, isAgentStopping: boolean, reported = this.#reported): void {
+  update(container: Container, reported = this.#reported): void {
     const { clock } = this.#deps;
     [this.#container, this.#reported] = [container, reported];
     const { stop } = this;
     this.#cancelDeadline?.();
     if (stop?.owedSignal === undefined) return;
     const leftMs = Math.max(0, stop.drainUntilMs - clock.wallMs());
-    const delayMs = isAgentStopping ? Math.min(leftMs, SHUTDOWN_DRAIN_MS) : leftMs;
-    this.#cancelDeadline = clock.after(delayMs, () => this.send());
+    this.#cancelDeadline = clock.after(this.#isDockerStopping ? 0 : leftMs, () => this.send());
+  }
+
+  /** Docker closes its API before it stops the containers at a shutdown. No replacement follows, so nothing is drained. */
+  noteDockerStopping(): void {
+    this.#isDockerStopping = true;
+    // With socket activation, a request to the closed API hangs instead of failing.
+    if (this.sending !== undefined && this.#container.pid > 0)
+      [this.sending, this.#sent] = [undefined, []];
+    this.send();
   }
 
   /** Sends the signal once for each stop, because many applications exit immediately at a second signal. */
@@ -50,28 +59,35 @@ export class StopSignal {
     const { stop } = this;
     this.#cancelDeadline?.();
     if (stop?.owedSignal === undefined) return;
-    this.#sent = [{ signal: stop.owedSignal, atMs: stop.beganAtMs }];
-    // Docker closes its API before it stops the containers at a shutdown.
-    if (processes.signal(this.#container, stop.owedSignal)) return;
-    const { id, name } = this.#container;
-    this.sending = engine.signal(id, stop.owedSignal).catch((error: unknown) => {
-      this.#sent = [];
-      log.warn(
-        { container: name, why: errorMessage(error) },
-        "the agent could not send the container's stop signal",
-      );
-    });
+    const [container, signal] = [this.#container, stop.owedSignal];
+    this.#sent = [{ signal, atMs: stop.beganAtMs }];
+    // The API comes first otherwise, because its event tells a restarted agent that the signal was sent.
+    if (this.#isDockerStopping && processes.signal(container, signal)) return;
+    const sending: Promise<void> = engine
+      .signal(container.id, signal)
+      .catch((error: unknown) => {
+        if (this.sending !== sending || processes.signal(container, signal)) return;
+        this.#sent = [];
+        log.warn(
+          { container: container.name, why: errorMessage(error) },
+          "the agent could not send the container's stop signal",
+        );
+      })
+      .finally(() => {
+        if (this.sending === sending) this.sending = undefined;
+      });
+    this.sending = sending;
   }
 
-  /** Sends the signal, and resolves with whether the application keeps listening, as it does under `sh -c`. */
-  async isIgnored(port: number, cancelled: AbortSignal): Promise<boolean> {
+  /** Sends the signal, and resolves with whether the application keeps serving, as it does under `sh -c`. */
+  async isIgnored(target: ProbeTarget | undefined, cancelled: AbortSignal): Promise<boolean> {
+    const { clock, prober } = this.#deps;
     const { count, intervalMs } = LISTENING_CHECKS;
-    const target = { kind: "tcp", host: this.#container.address, port } as const;
     this.send();
     for (let check = 0; check < count; check++) {
-      if (cancelled.aborted || this.stop === undefined) return false;
-      await pause(this.#deps.clock, intervalMs, cancelled).catch(() => undefined);
-      if (cancelled.aborted || !(await tcpProber.probe(target, intervalMs, cancelled)).ok)
+      if (target === undefined || this.stop === undefined) return false;
+      await pause(clock, intervalMs, cancelled).catch(() => undefined);
+      if (cancelled.aborted || !(await prober.probe(target, intervalMs, cancelled)).ok)
         return false;
     }
     return true;

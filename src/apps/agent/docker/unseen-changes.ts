@@ -1,4 +1,4 @@
-import type { Container } from "./core/container.ts";
+import { addressesOf, type Container } from "./core/container.ts";
 import type { HostProcesses } from "./io/host-processes.ts";
 
 /** Finds the containers whose addresses may have passed to other containers while the agent cannot reach Docker. */
@@ -24,7 +24,9 @@ export class UnseenChanges {
     this.#checked = interfaces.join();
     const hasNewcomer = interfaces.some((name) => !this.#explained.has(name));
     return containers.filter(
-      (one) => one.address !== "" && (one.pid > 0 ? !this.#processes.hasAddress(one) : hasNewcomer),
+      (one) =>
+        addressesOf(one).length > 0 &&
+        (one.pid > 0 ? !this.#processes.hasAddresses(one) : hasNewcomer),
     );
   }
 }

@@ -48,7 +48,12 @@ test.each<[Partial<Container>, RegExp]>([
   [{ pid: 0 }, /pid: host/],
   [{ publishedPorts: [80] }, /port 80 is published/],
 ])("the warnings about a container with %j match %s", (changes, expected) => {
-  const container = aContainer({ dnsSearch: ["weir"], dnsOptions: ["ndots:1"], pid: 7, ...changes });
+  const container = aContainer({
+    dnsSearch: ["weir"],
+    dnsOptions: ["ndots:1"],
+    pid: 7,
+    ...changes,
+  });
   const ofMember = memberWarnings(container, [{ name: "main", port: 80, protocol: "http1" }], {
     gateway: "10.87.0.1",
     isSecured: true,
@@ -74,4 +79,23 @@ test.each<[string, Partial<Container>, boolean]>([
   ["example.com.weir", { dnsOptions: ["ndots:2"] }, true],
 ])("%s from a container with %j may mean an outside name: %s", (name, changes, expected) => {
   expect(mayMeanOutsideName(aContainer(changes), name)).toBe(expected);
+});
+
+test.each<[Record<string, string>, Partial<Container>]>([
+  [{ version: "5.5.1" }, { project: undefined }],
+  [
+    { version: "5.5.1", oneoff: "False" },
+    { project: "shop", stopsBeforeDependencies: false },
+  ],
+  [{ version: "2.29.7", oneoff: "False" }, { stopsBeforeDependencies: true }],
+])("Compose's labels %j mean %j", (labels, expected) => {
+  const all = Object.entries({
+    project: "shop",
+    depends_on: "db:service_started:false",
+    ...labels,
+  });
+  const Labels = Object.fromEntries(
+    all.map(([key, value]) => [`com.docker.compose.${key}`, value]),
+  );
+  expect(aContainer({}, { Labels })).toMatchObject(expected);
 });

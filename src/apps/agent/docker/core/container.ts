@@ -61,6 +61,12 @@ export interface Container {
   readonly graceMs: number;
 }
 
+/** Returns the container's addresses on all networks. */
+export function addressesOf({ state, address, otherNetworks }: Container): string[] {
+  const all = [address, ...otherNetworks.map((one) => one.address)];
+  return state === "running" ? all.filter((one) => one !== "") : [];
+}
+
 export type ContainerImage = Pick<Container, "labels" | "stopSignal">;
 
 /** What Docker's list of containers tells without an inspection. */

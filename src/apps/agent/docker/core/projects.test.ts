@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { aContainer } from "../../../../../test/support/docker/recorded-container.ts";
-import type { ServiceKey } from "../../../../shared/core/names.ts";
+import type { InstanceId, ServiceKey } from "../../../../shared/core/names.ts";
 import { AddressHistory } from "./address-history.ts";
 import type { Container } from "./container.ts";
 import { isolationWarnings } from "./project-warnings.ts";
@@ -36,7 +36,11 @@ function known(
       ...changes,
     }),
     membership: service
-      ? { service: service as ServiceKey, isShared, local: { instance: { id: name, ports } } }
+      ? {
+          service: service as ServiceKey,
+          isShared,
+          local: { instance: { id: name as InstanceId, ports } },
+        }
       : undefined,
   };
 }
@@ -76,16 +80,15 @@ test("a caller avoids other projects only if its own project defines a service t
     known("shop-db-1", service, { state: "exited" }),
     known("blog-db-1", service),
   ];
-  expect(excludedProjects(app.container, service, [own, other])).toEqual(["blog"]);
-  expect(excludedProjects({ ...app.container, dependsOn: ["db"] }, service, [other])).toEqual([
-    "blog",
-  ]);
-  expect(excludedProjects(app.container, service, [other, known("green-db-1", service)])).toEqual(
-    [],
-  );
   expect(
-    excludedProjects(app.container, service, [own, known("blog-db-1", service, {}, true)]),
+    excludedProjects(known("shop-app-1", "shop/app", { dependsOn: ["db"] }), service, [other]),
   ).toEqual([]);
+  expect(excludedProjects(app, service, [own, other])).toEqual(["blog"]);
+  expect(
+    excludedProjects(known("shop-app-1", "default/app", { dependsOn: ["db"] }), service, [other]),
+  ).toEqual(["blog"]);
+  expect(excludedProjects(app, service, [other, known("green-db-1", service)])).toEqual([]);
+  expect(excludedProjects(app, service, [own, known("blog-db-1", service, {}, true)])).toEqual([]);
 });
 
 test("an address never leads to another project that Docker has confused with the caller's", () => {

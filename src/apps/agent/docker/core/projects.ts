@@ -91,13 +91,21 @@ export function separateProjects(service: ServiceKey, all: readonly KnownContain
 
 /** Returns the projects whose instances a caller must not use, because its own project defines the service too. */
 export function excludedProjects(
-  { project, dependsOn }: Container,
-  service: ServiceKey,
+  caller: KnownContainer,
+  key: ServiceKey,
   all: readonly KnownContainer[],
 ): string[] {
+  const { project, dependsOn } = caller.container;
   if (project === undefined) return [];
-  const projects = separateProjects(service, all);
-  const isOwn = projects.includes(project) || dependsOn.includes(splitServiceKey(service).service);
+  const { namespace, service } = splitServiceKey(key);
+  const projects = separateProjects(key, all);
+  const isRemovedDependency =
+    dependsOn.includes(service) &&
+    namespace === namespaceOf(caller) &&
+    !all.some(
+      ({ container }) => container.project === project && container.composeService === service,
+    );
+  const isOwn = projects.includes(project) || isRemovedDependency;
   return isOwn ? projects.filter((one) => one !== project) : [];
 }
 
@@ -124,12 +132,13 @@ export function findAddressee(
     membership?.local?.instance.ports.some((one) => one.port === port) === true;
   const isOwn = ({ container }: KnownContainer): boolean => container.project === project;
   const known = holders.filter(({ heldUntilMs }) => heldUntilMs >= startedAtMs);
-  const own = known.find((one) => isOwn(one) && hasPort(one));
   const [latest] = known;
-  if (own !== undefined || latest === undefined) return own;
+  if (latest === undefined) return undefined;
   const { container } = latest;
-  if (sharedNetworks(caller.container, container).length > 0)
-    return hasPort(latest) ? latest : undefined;
+  // A proxy that shares a network with another project means that project's containers.
+  if (hasPort(latest) && sharedNetworks(caller.container, container).length > 0) return latest;
+  const own = known.find((one) => isOwn(one) && hasPort(one));
+  if (own !== undefined) return own;
   const namesakes = all.filter(
     (one) => isOwn(one) && one.container.names.some((name) => container.names.includes(name)),
   );

@@ -147,7 +147,7 @@ export function toListedContainer({
     state: toContainerState(State),
     health: toHealth(State, checked),
     address: endpoint?.IPAddress ?? "",
-    project: Labels["com.docker.compose.project"],
+    project: readComposeLabels(Labels).project,
     isUnrelated:
       endpoint === undefined &&
       networkOwner(HostConfig?.NetworkMode) === undefined &&
@@ -222,11 +222,15 @@ type ComposeFields =
   | "stopsBeforeDependencies"
   | "isOneOff";
 
-function readComposeLabels(labels: Container["labels"]): Pick<Container, ComposeFields> {
+function readComposeLabels(given: Container["labels"]): Pick<Container, ComposeFields> {
+  // Compose labels the images that it builds, and `docker run` inherits those labels. Only containers get `oneoff`.
+  const isInherited =
+    "com.docker.compose.version" in given && !("com.docker.compose.oneoff" in given);
+  const labels = isInherited ? {} : given;
   // Each entry has the form SERVICE:CONDITION:RESTART.
   const dependencies = labels["com.docker.compose.depends_on"] ?? "";
-  // Compose 2.30 to 2.34 stop all dependents first, and later versions only those with `restart: true`.
-  const stopsAll = /^2\.3[0-4]\./.test(labels["com.docker.compose.version"] ?? "");
+  // Compose 2.29.4 to 2.34 stop all dependents first, and later versions only those with `restart: true`.
+  const stopsAll = /^2\.(29\.[4-9]|3[0-4]\.)/.test(labels["com.docker.compose.version"] ?? "");
   return {
     project: labels["com.docker.compose.project"],
     composeService: labels["com.docker.compose.service"],

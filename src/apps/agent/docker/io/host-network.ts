@@ -124,8 +124,18 @@ export class HostNetwork {
     return this.#route(verb, this.#subnet.containerRange, ROUTING_TABLE);
   }
 
+  /** systemd-networkd deletes the rules of other programs unless their protocol is `kernel`. */
   #containerRule(verb: "add" | "del"): Promise<string> {
-    return this.#run("ip", ["rule", verb, "iif", BRIDGE_NAME, "lookup", ROUTING_TABLE]);
+    return this.#run("ip", [
+      "rule",
+      verb,
+      "iif",
+      BRIDGE_NAME,
+      "lookup",
+      ROUTING_TABLE,
+      "protocol",
+      "kernel",
+    ]);
   }
 }
 

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import type { Container } from "../core/container.ts";
+import { addressesOf, type Container } from "../core/container.ts";
 
 /** What the kernel tells about containers without Docker. Their processes are visible only in the host's PID namespace. */
 export class HostProcesses {
@@ -14,11 +14,14 @@ export class HostProcesses {
     return pid > 0 && this.#read(`${pid}/cgroup`).includes(id);
   }
 
-  /** Whether the same process still runs with the same address. */
-  hasAddress(container: Container): boolean {
-    const { pid, address } = container;
+  /** Whether the same process still runs with the same addresses. */
+  hasAddresses(container: Container): boolean {
+    const { pid } = container;
     const routes = this.#read(`${pid}/net/fib_trie`).replace(/\s+/g, " ");
-    return routes.includes(` ${address} /32 host LOCAL`) && this.isVisible(container);
+    return (
+      addressesOf(container).every((address) => routes.includes(` ${address} /32 host LOCAL`)) &&
+      this.isVisible(container)
+    );
   }
 
   /** Returns the host's ends of the containers' interfaces. Docker creates one with a random name at each start. */

@@ -6,7 +6,7 @@ import { FakeProc } from "../../../../../test/support/docker/fake-proc.ts";
 import { aContainer } from "../../../../../test/support/docker/recorded-container.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
 import { type BridgeSubnet, parseBridgeSubnet } from "../core/subnet.ts";
-import { readHostNameServers } from "./host-name-servers.ts";
+import { followNameServers } from "./host-name-servers.ts";
 import { HostNetwork } from "./host-network.ts";
 import { HostProcesses } from "./host-processes.ts";
 
@@ -23,13 +23,15 @@ test("a signal goes only to a process in the container's control group", async (
 });
 
 test.each(["../run/resolv.conf", "/var/run/resolv.conf"])(
-  "the host's DNS servers are read through the link %s",
+  "the host's DNS servers are followed through the link %s, unless Docker has set others",
   (target) => {
     const root = scratchFolder();
     for (const folder of ["etc", "run"]) mkdirSync(`${root}/${folder}`);
     symlinkSync(target, `${root}/etc/resolv.conf`);
     writeFileSync(`${root}/run/resolv.conf`, "#nameserver 192.0.2.1\nnameserver  192.0.2.2\n");
-    expect(readHostNameServers(root)).toEqual(["192.0.2.2"]);
+    const readers = ["192.0.2.2", "192.0.2.9"].map((own) => followNameServers(root, () => [own]));
+    writeFileSync(`${root}/run/resolv.conf`, "nameserver 192.0.2.3\n");
+    expect(readers.map((read) => read())).toEqual([["192.0.2.3"], ["192.0.2.9"]]);
   },
 );
 

@@ -1,0 +1,40 @@
+import { SIGNAL } from "./core/container.ts";
+import type { ContainerDependencies, ManagedContainer } from "./managed-container.ts";
+
+/** An engine that does not respond within this time, while the agent stops, is taken to shut down. */
+const RESPONSE_MS = 1_000;
+
+/** The longest time by which Docker's stop of a container follows its stop of the agent. */
+const STOP_LAG_MS = 3_000;
+
+interface ObservedContainers {
+  readonly all: readonly ManagedContainer[];
+  observe(listener: () => void): void;
+}
+
+/** Call when the agent stops. If Docker is shutting down, waits for every stop that needs a signal from the agent. */
+export async function completeShutdownStops(
+  containers: ObservedContainers,
+  { clock, engine }: Pick<ContainerDependencies, "clock" | "engine">,
+): Promise<void> {
+  const responds = Promise.withResolvers<boolean>();
+  const giveUp = (): void => responds.resolve(false);
+  engine.negotiate().then(() => responds.resolve(true), giveUp);
+  if (await responds.promise.finally(clock.after(RESPONSE_MS, giveUp))) return;
+
+  for (const one of containers.all) one.noteDockerStopping();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const check = (): void => {
+    if (!containers.all.some(awaitsStop)) resolve();
+  };
+  containers.observe(check);
+  check();
+  await promise.finally(clock.after(STOP_LAG_MS, resolve));
+}
+
+function awaitsStop({
+  container: { pid, state, stopSignal },
+  isStopping,
+}: ManagedContainer): boolean {
+  return pid > 0 && state === "running" && stopSignal === SIGNAL.cont && !isStopping;
+}
