@@ -16,6 +16,7 @@ import { runNatsOutageTest } from "./cluster/nats-outage.ts";
 import { runPartitionTest } from "./cluster/partition.ts";
 import { runRebalanceTest } from "./cluster/rebalance.ts";
 import { runReplicaFaultTest } from "./cluster/replicas.ts";
+import { runComposeStacks } from "./compose-stacks/compose-stacks.ts";
 import { runDashboardTest } from "./dashboard/dashboard.ts";
 import { runDeployTest } from "./deploy/deploy.ts";
 import { runDrainTest } from "./deploy/drain.ts";
@@ -59,6 +60,7 @@ const RUNS: Readonly<
 > = {
   deploy: runDeployTest,
   docker: (_, say) => runDockerTest(say),
+  "compose-stacks": ({ only }, say) => runComposeStacks(only, say),
   kill: runKillTest,
   headless: runControlPlaneOutage,
   library: runLibraryScenario,
