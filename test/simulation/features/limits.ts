@@ -90,7 +90,11 @@ function hasUnawareReplica({ fired, replicas }: SimulatedMesh): boolean {
 function sendRequests(caller: Caller, world: SimulatedMesh): void {
   const { plane, process } = caller.agent;
   const allowance = plane?.limitsOf(SERVICE)?.rates[0]?.limiter.allowanceOf("");
-  if (allowance === undefined || !process.isRunning) return;
+  if (allowance === undefined || !process.isRunning) {
+    // A second without requests lowers the reported demand, even if no report is late.
+    caller.steadySinceMs = world.timeline.nowMs;
+    return;
+  }
   allowance.count += caller.perSecond;
   if (allowance.share > 1.1 * caller.share)
     caller.roseAtMs = hasUnawareReplica(world) ? Number.POSITIVE_INFINITY : world.timeline.nowMs;
