@@ -128,7 +128,7 @@ async function comparePair(
   problems.push(...worse, ...(weir ? findBypasses(weir) : []));
   const linesByHand = Math.max(0, ...(weir?.projects ?? []).map((one) => one.linesByHand));
   if (linesByHand > MAX_LINES_BY_HAND) problems.push(`a stack needs ${linesByHand} lines by hand`);
-  if (weir && problems.length > 0) {
+  if (weir && (problems.length > 0 || plain === undefined)) {
     for (const { stack, findings } of weir.projects)
       say(`the findings for ${stack.name}: ${JSON.stringify(findings)}`);
     say(`the agent's log:\n${await host.agentLog().catch(errorMessage)}`);

@@ -51,6 +51,11 @@ export class Trial {
           ({ stack, load }) => `${stack.name} ${load.outageMs(period)} ms`,
         );
         say(`  ${new Date(period.fromMs).toISOString()} ${step}: ${outages.join(", ")}`);
+        for (const { stack, load } of this.#weir ? this.projects : [])
+          for (const [body, all] of Map.groupBy(load.failures(period), (one) => one.body))
+            say(
+              `    ${stack.name}, ${all.length} times: ${body?.replace(/\s+/g, " ").slice(0, 200)}`,
+            );
       }
     } catch (error) {
       this.failure = `${step}: ${errorMessage(error)}`;

@@ -31,7 +31,7 @@ export class WeirHost {
   }
 
   async agentLog(): Promise<string> {
-    return this.#finalLog ?? (await this.#engine.run(`${COMPOSE} logs --no-log-prefix agent 2>&1`));
+    return this.#finalLog ?? (await this.#engine.run(`${COMPOSE} logs -t server agent 2>&1`));
   }
 
   async uninstall(): Promise<void> {

@@ -40,16 +40,19 @@ describe.skipIf(!IS_LINUX)("Compose projects under an agent with --docker", () =
   });
 
   test("Docker's first health check is awaited only while another instance serves", async () => {
-    const { engine, port, serve, run, lists } = await aDockerHost();
-    const old = await run("old", 3);
+    const { engine, port, serve, run, lists } = await aDockerHost(undefined, { settleAfter: "5m" });
+    const old = engine.container("old", 3, { service: "orders", port: String(port) });
+    await serve(old, port, (_, response) => response.end());
+    old.play("create", "start");
     await lists("old healthy");
+    old.play("healthy");
+    const later = await run("later", 5);
+    await lists("later healthy", "old healthy");
     const starting = engine.container("new", 4, { service: "orders", port: String(port) });
     await serve(starting, port, (_, response) => response.end());
     starting.play("create", "start");
-    await run("later", 5).then(async (later) => {
-      await lists("later healthy", "old healthy");
-      later.play("exit");
-    });
+    later.play("exit");
+    await lists("old healthy");
     old.play("exit");
     await lists("new healthy");
     starting.play("unhealthy");

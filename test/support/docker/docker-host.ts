@@ -14,9 +14,16 @@ import { postFrom, resolveFrom } from "./container-calls.ts";
 import { type FakeContainer, FakeEngine } from "./fake-engine.ts";
 
 /** Starts a secured cluster, a fake engine, a Docker agent whose network rules are only recorded, and the caller `web`. */
-export async function aDockerHost(nameServers: () => readonly string[] = () => []) {
+export async function aDockerHost(
+  nameServers: () => readonly string[] = () => [],
+  serverFlags = {},
+) {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  const [cluster, stateDir, port] = [await startSecureCluster(), scratchFolder(), await freePort()];
+  const [cluster, stateDir, port] = [
+    await startSecureCluster({}, serverFlags),
+    scratchFolder(),
+    await freePort(),
+  ];
   // The agent's ports are fixed, so concurrent test runs need different subnets.
   const engine = new FakeEngine(join(stateDir, "docker.sock"), `127.${1 + (process.pid % 250)}`);
   await engine.start();

@@ -9,6 +9,9 @@ import type { ServiceAddresses } from "./service-addresses.ts";
 /** How long a starting agent may need to register the containers that were already running. */
 const CATCH_UP_MS = 30_000;
 
+/** The time after its start in which a container that listens immediately gets registered. */
+const REGISTRATION_MS = 2_000;
+
 /** The addresses of a name, which are none if it does not exist; `unknown` if the agent cannot tell. */
 export type NameAnswer = readonly string[] | "unknown";
 
@@ -41,6 +44,7 @@ export class ContainerNames {
     const service = own?.service ?? (called && serviceKey(called.namespace, called.service));
     if (service === undefined) return [];
     const address = await this.#addresses().resolve(service);
+    if (own !== undefined) await this.#waitForRegistration(service, own.running);
     if (own?.addresses.length && this.#isUnannounced(service, own.running)) return own.addresses;
     if (address !== undefined) return [address];
     const isAbsent = this.#addresses().isCurrent(service) || mayMeanOutsideName(container, name);
@@ -49,18 +53,32 @@ export class ContainerNames {
 
   /** Whether callers cannot know the running containers, because the agent has just started or has no control plane. */
   #isUnannounced(service: ServiceKey, running: readonly Container[]): boolean {
-    const { clock, plane, containers } = this.#deps;
+    const { clock, plane } = this.#deps;
     const isCatchingUp =
       clock.wallMs() < this.#startedAtMs + CATCH_UP_MS &&
       running.some(({ startedAtMs }) => startedAtMs < this.#startedAtMs);
-    if (plane.connection.isConnected && !isCatchingUp) return false;
+    return (isCatchingUp || !plane.connection.isConnected) && !this.#isListed(service);
+  }
+
+  /** A dependent starts right after its dependency, and may try only once to connect to a server that already listens. */
+  async #waitForRegistration(service: ServiceKey, running: readonly Container[]): Promise<void> {
+    const { clock, plane } = this.#deps;
+    const ageMs = clock.wallMs() - Math.max(...running.map(({ startedAtMs }) => startedAtMs));
+    if (ageMs < 0 || ageMs >= REGISTRATION_MS || this.#isListed(service)) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const unobserve = plane.table.observe(() => {
+      if (this.#isListed(service)) resolve();
+    });
+    await promise.finally(clock.after(REGISTRATION_MS - ageMs, resolve)).finally(unobserve);
+  }
+
+  #isListed(service: ServiceKey): boolean {
+    const { plane, containers } = this.#deps;
     const entry = plane.table.entry(service);
-    if (entry?.origin !== "live") return true;
+    if (entry?.origin !== "live") return false;
     const ids = containers
       .membersOf(service)
       .map(({ membership }) => membership?.local?.instance.id);
-    return !entry.set
-      .endpoints()
-      .some(({ id, state }) => state !== "unhealthy" && ids.includes(id));
+    return entry.set.endpoints().some(({ id, state }) => state !== "unhealthy" && ids.includes(id));
   }
 }

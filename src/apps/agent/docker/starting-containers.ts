@@ -3,6 +3,9 @@ import type { Containers } from "./containers.ts";
 import { excludedProjects, PROJECT_LABEL } from "./core/projects.ts";
 import type { ContainerDependencies, ManagedContainer } from "./managed-container.ts";
 
+/** A replica that has just started says nothing about a service without instances, so silence counts as an answer. */
+const FIRST_UPDATE_MS = 1_000;
+
 /**
  * Lets a container serve before its first Docker health check if its service has no other instance. By default, Docker
  * runs that check only after 30 s.
@@ -10,13 +13,18 @@ import type { ContainerDependencies, ManagedContainer } from "./managed-containe
  */
 export function admitStartingContainers(
   containers: Containers,
-  { plane: { table } }: Pick<ContainerDependencies, "plane">,
+  { clock, plane: { table } }: Pick<ContainerDependencies, "clock" | "plane">,
 ): () => void {
+  let cancelReview: (() => void) | undefined;
   const isAlone = (starting: ManagedContainer, key: ServiceKey): boolean => {
     const { namespace, service } = splitServiceKey(key);
     const entry = table.subscribe(namespace, service);
-    // Without a first update, no control plane can accept the container either.
-    if (entry?.origin === "waiting") return false;
+    const waitMs = starting.container.startedAtMs + FIRST_UPDATE_MS - clock.wallMs();
+    if (entry?.origin === "waiting" && waitMs > 0) {
+      cancelReview?.();
+      cancelReview = clock.after(waitMs, review);
+      return false;
+    }
     const excluded = excludedProjects(starting, key, containers.known);
     // Replicas that start together are all admitted, so that the first one does not get the whole load.
     const unproven = containers
@@ -39,5 +47,9 @@ export function admitStartingContainers(
         one.skipHealthCheck();
   };
   containers.observe(review);
-  return table.observe(review);
+  const unobserve = table.observe(review);
+  return () => {
+    unobserve();
+    cancelReview?.();
+  };
 }
