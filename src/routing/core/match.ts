@@ -117,7 +117,6 @@ export function matchViaConnection(
   host: string,
   path: string,
 ): ServiceMatch | undefined {
-  if (table.routesByConnection) return matchHost(table, via, path);
   const name = hostName(via);
   if (name.endsWith(SUFFIX)) return matchRoute(table, host, path) ?? matchHost(table, via, path);
   const isLocalPort = name.startsWith("127.") || name.startsWith("[");
