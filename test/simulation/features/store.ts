@@ -1,5 +1,5 @@
 import { StreamUsage } from "../../../src/apps/control-plane/resources/core/stream-usage.ts";
-import { NatsBucket } from "../../../src/apps/control-plane/resources/io/nats-bucket.ts";
+import { StreamStorageManager } from "../../../src/apps/control-plane/resources/io/stream-storage-manager.ts";
 import { MeshError } from "../../../src/shared/core/mesh-error.ts";
 import type { LeaderElection } from "../../../src/shared/nats/leadership.ts";
 import { patchMember } from "../breaks.ts";
@@ -57,7 +57,7 @@ export const STORE_FEATURE: SimFeature<
     "store-reserve": {
       violation: /a deletion is refused for lack of storage/,
       seed: 34,
-      plant: () => patchMember(NatsBucket.prototype, "reserve", async () => undefined),
+      plant: () => patchMember(StreamStorageManager.prototype, "reserveFor", async () => undefined),
     },
   },
   open(world) {

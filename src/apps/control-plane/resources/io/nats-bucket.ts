@@ -147,6 +147,14 @@ export class NatsBucket {
     await this.#publish(RESERVE_KEY, " ".repeat(bytes), { isAlone: true });
   }
 
+  /**
+   * Rewrites the padding, which NATS accepts only while it is within its limit with that padding in place.
+   * @returns `false` if another replica has removed or replaced the padding
+   */
+  async confirmReserve({ revision: previous, value = "" }: StreamMessage): Promise<boolean> {
+    return (await this.#publish(RESERVE_KEY, value, { previous, isAlone: true })) !== undefined;
+  }
+
   /** Reports all stored entries, then each new one, in order. @returns a function that ends the watch. */
   follow(listener: (entry: BucketEntry) => void, admits = ALL): Promise<() => void> {
     this.#unreadable.clear();

@@ -1,5 +1,9 @@
 import type { Log } from "../../../../shared/log/log.ts";
-import { explainJetStreamError, isStorageFull } from "../../../../shared/nats/jetstream-trouble.ts";
+import {
+  explainJetStreamError,
+  isStorageFull,
+  natsStorageFullError,
+} from "../../../../shared/nats/jetstream-trouble.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
 import { MAX_HISTORY_BYTES } from "../core/resource-history.ts";
@@ -21,6 +25,9 @@ const RAISE_AFTER_MS = 60 * 60 * 1_000;
 
 /** The history depth is raised only up to this share of the byte budget, so that it does not oscillate. */
 const RAISE_UP_TO_SHARE = 0.75;
+
+/** Each attempt to confirm the reserve can lose to a concurrent change at another replica. */
+const CONFIRM_ATTEMPTS = 20;
 
 /** More concurrent removals would only queue in NATS. */
 const REMOVALS_AT_ONCE = 64;
@@ -73,7 +80,7 @@ export class StreamStorageManager {
     const write = (): Promise<Revision | undefined> => this.#bucket.put(change, previous);
     const bytes = roomFor(change);
     const writeWithin = (): Promise<Revision | undefined> =>
-      this.#reserveFor(bytes).then(() => this.#capacity.within(bytes, write));
+      this.reserveFor(bytes).then(() => this.#capacity.within(bytes, write));
     await this.#keepBudget(bytes);
     try {
       return await this.#withRoom(change.spec === undefined ? write : writeWithin);
@@ -221,11 +228,23 @@ export class StreamStorageManager {
     return this.#capacity.within(bytes, () => this.#bucket.reserve(bytes));
   }
 
-  async #reserveFor(bytes: number): Promise<void> {
+  /** Makes sure that a deletion is still possible after a write of `bytes`. */
+  async reserveFor(bytes: number): Promise<void> {
     if (this.#bucket.usage.latestBytes + bytes < NEGLIGIBLE_BYTES) return;
-    // If NATS may be nearly full, check whether another replica removed the storage reserve. The watch does not tell.
-    if (this.#capacity.mayBeTight && (await this.#bucket.stream.last(RESERVE_KEY)) === undefined)
-      this.#bucket.usage.forget(RESERVE_KEY);
+    if (!this.#capacity.mayBeTight) return this.#growReserve(bytes);
+    // Another replica can release the reserve at any time, so the change must also fit without that safeguard.
+    for (let attempt = 0; attempt < CONFIRM_ATTEMPTS; attempt++) {
+      const reserve = await this.#bucket.stream.last(RESERVE_KEY);
+      if (reserve?.value === undefined || reserve.value.length < bytes) {
+        // The watch does not report a removal.
+        this.#bucket.usage.forget(RESERVE_KEY);
+        await this.#growReserve(bytes);
+      } else if (await this.#bucket.confirmReserve(reserve)) return;
+    }
+    throw natsStorageFullError("other replicas compete for the remaining room");
+  }
+
+  async #growReserve(bytes: number): Promise<void> {
     while (this.#reserving !== undefined) await this.#reserving;
     if (this.#reservedBytes >= bytes) return;
     // Add a margin, so that a growing spec does not rewrite the reserve at each change.
