@@ -8,13 +8,13 @@ export const DOCKER_RULES: readonly DiagnosisRule[] = [
     id: "docker-host-failing",
     severity: "error",
     title: "An agent cannot use Docker or maintain its network rules",
-    why: "The agent keeps serving the containers that it knows, but new containers may not join, and stopping containers may not be drained.",
+    why: "Without Docker, new containers do not join, and stopping containers are not drained. Without the network rules, or behind a firewall, the containers' calls fail.",
     alarm: { forMs: 60_000 },
     find: (facts) =>
       findProblems(
         facts,
         ({ container }) => container === "",
-        "docker info    # on the agent's host; then read the agent's log",
+        "docker compose logs agent    # on the agent's host, after following the advice above",
       ),
   },
   {

@@ -31,6 +31,8 @@ export interface InboundInstance extends LocalInstance {
   readonly isDirect?: boolean;
   /** Whether traffic capture blocks other machines from the application's own ports. */
   readonly isPortClosed?: boolean;
+  /** If set, X-Forwarded-For shows neither the calling agent nor a proxy in this network. */
+  readonly hiddenProxyNetwork?: string;
   /** Whether the inbound listener has an identity, which it needs to enforce access rules. */
   readonly enforcesAccess?: boolean;
 }

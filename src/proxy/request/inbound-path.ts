@@ -33,8 +33,9 @@ import { InvalidResponseLog } from "../telemetry/invalid-responses.ts";
 import { classifyRequestResult } from "../telemetry/request-result.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import type { AccessGate, AdmittedRequest } from "./access-gate.ts";
-import type { TrustedProxies } from "./client-address.ts";
+import { TrustedProxies } from "./client-address.ts";
 import { FAILURE_RESPONSES } from "./failures.ts";
+import { restoreForwardedFor } from "./original-forwarded-for.ts";
 import { inboundErrorMessage } from "./refusals.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
 
@@ -120,6 +121,7 @@ export class InboundRequestHandler implements ExchangeHandler {
   readonly #gate: AccessGate | undefined;
   readonly #foreign: ForeignAdmission | undefined;
   readonly #limiter: InboundLimiter;
+  readonly #hiddenProxies: TrustedProxies | undefined;
   #targets: ProgramTargets;
   #lastReport: ServerLoadReport | undefined;
   #reportedAtMs = 0;
@@ -137,6 +139,8 @@ export class InboundRequestHandler implements ExchangeHandler {
   ) {
     const { clock, accessLog, connectTimeoutMs, tracing } = options;
     this.program = program;
+    if (program.hiddenProxyNetwork !== undefined)
+      this.#hiddenProxies = new TrustedProxies([program.hiddenProxyNetwork]);
     this.#gate = gate;
     this.#foreign = foreign;
     this.clock = clock;
@@ -267,7 +271,8 @@ export class InboundRequestHandler implements ExchangeHandler {
     request: AttemptListener,
   ): void {
     const target = this.#targets[exchange.traffic];
-    const route = { path: admitted?.target ?? exchange.path, strippedPrefix: "" };
+    const changes = this.#hiddenProxies && restoreForwardedFor(exchange, this.#hiddenProxies);
+    const route = { path: admitted?.target ?? exchange.path, strippedPrefix: "", changes };
     exchange.attempt(target, this.limits, route, Number.POSITIVE_INFINITY, request);
   }
 

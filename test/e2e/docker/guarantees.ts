@@ -89,7 +89,7 @@ export const GUARANTEES_UNDER_LOAD: Readonly<Record<string, Guarantee>> = {
     );
   },
 
-  async "a forbidden caller gets 403, and direct connections fail"(hosts) {
+  async "a forbidden caller gets 403, also at a container's own address"(hosts) {
     await hosts.second.run(
       "echo '{ kind: Access, name: orders, spec: { allow: [{ callers: [web, remote] }] } }' | weir apply -f -",
     );
@@ -98,9 +98,10 @@ export const GUARANTEES_UNDER_LOAD: Readonly<Record<string, Guarantee>> = {
       RARELY,
     );
     const address = await hosts.docker.run(
-      "docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' weir-e2e-db-1",
+      "docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' $(docker compose ps -q orders | head -1)",
     );
-    assert.match(await hosts.docker.run(`node application.mjs greet ${address}:5432`), /"db"/);
+    assert.match((await call(hosts, `post ${address}:8080/0`, "db")).error ?? "", /^403/);
+    assert.equal((await call(hosts, `post ${address}:8080/0`)).service, "orders");
     assert.match((await call(hosts, `greet ${address}:5432`)).error ?? "", /ECONNREFUSED/);
   },
 

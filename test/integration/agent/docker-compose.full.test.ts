@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { postFrom } from "../../support/docker/container-calls.ts";
+import { postFrom, resolveFrom } from "../../support/docker/container-calls.ts";
 import { aDockerHost } from "../../support/docker/docker-host.ts";
 import type { FakeContainer } from "../../support/docker/fake-engine.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
@@ -39,6 +39,19 @@ describe.skipIf(!IS_LINUX)("Compose projects under an agent with --docker", () =
     await waitUntil(async () => expect(await byAddress(own)()).toBe(`200 new ${AS_WEB}`));
   });
 
+  test("a server can listen on its own name, and sees X-Forwarded-For as its proxy sent it", async () => {
+    const { engine, web, port, serve, redirected } = await aDockerHost();
+    const labels = { service: "orders", port: String(port), "keep-forwarded-for": "true" };
+    const server = engine.container("a", 3, { ...labels, ...inProject("shop", "orders") });
+    server.play("create", "start", "healthy");
+    expect(await resolveFrom(server, "orders.weir")).toBe(server.address);
+    await serve(server, port, ({ headers }, response) => response.end(headers["x-forwarded-for"]));
+    const target = redirected(await resolveFrom(web, "orders.weir"));
+    await waitUntil(async () => expect(await postFrom(web, target)).toBe(`200 ${web.address}`));
+    const visitor = { "x-forwarded-for": "192.0.2.1, 192.0.2.2" };
+    expect(await postFrom(web, target, visitor)).toBe("200 192.0.2.1, 192.0.2.2");
+  });
+
   test("Docker's first health check is awaited only while another instance serves", async () => {
     const { engine, port, serve, run, lists } = await aDockerHost(undefined, { settleAfter: "5m" });
     const old = engine.container("old", 3, { service: "orders", port: String(port) });
@@ -71,6 +84,20 @@ describe.skipIf(!IS_LINUX)("Compose projects under an agent with --docker", () =
     const held = call(web);
     await run("new", 4);
     expect([await held, old.signals]).toEqual([`200 new ${AS_WEB}`, [15]]);
+  });
+
+  test("requests are not held for a replacement outside the mesh", async () => {
+    const { engine, web, run, call, lists } = await aDockerHost();
+    const plain = engine.container("plain", 4, inProject("shop", "orders"));
+    plain.changes = { NetworkSettings: { Networks: {} } };
+    plain.play("create");
+    const old = await run("old", 3, { labels: inProject("shop", "orders") });
+    await lists("old healthy");
+    old.play("announceStop");
+    await waitUntil(() => expect(old.signals).toEqual([15]));
+    old.play("exit");
+    await lists();
+    expect(await call(web)).not.toMatch(/not replaced in time/);
   });
 
   test("a dependent that Compose stops first pauses its caller, until it is clear that no deploy follows", async () => {

@@ -14,12 +14,16 @@ export async function resolveFrom({ address }: FakeContainer, name: string): Pro
 }
 
 /** Sends a POST whose Host header names another service, which must not matter. @returns the status and the body */
-export async function postFrom({ address }: FakeContainer, target: string): Promise<string> {
+export async function postFrom(
+  { address }: FakeContainer,
+  target: string,
+  headers = {},
+): Promise<string> {
   const options = {
     method: "POST",
     localAddress: address,
     agent: false,
-    headers: { host: "other.weir" },
+    headers: { host: "other.weir", ...headers },
   };
   const [response] = await once(request(`http://${target}`, options).end("order"), "response");
   return `${response.statusCode} ${await text(response)}`;

@@ -11,6 +11,11 @@ export class FakeProc {
     this.#write(`${pid}/net/fib_trie`, `Local:\n     |-- ${address}\n        /32 host LOCAL\n`);
   }
 
+  /** @param rows the local address, remote address and state of each socket */
+  setSockets(pid: number, table: string, ...rows: string[]): void {
+    this.#write(`${pid}/net/${table}`, rows.map((row, i) => `   ${i}: ${row} 0:0\n`).join(""));
+  }
+
   setInterfaces(...names: string[]): void {
     this.#write("self/net/dev", names.map((name) => `${name}: 0 0\n`).join(""));
   }

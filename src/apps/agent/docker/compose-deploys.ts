@@ -3,7 +3,7 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import type { Container } from "./core/container.ts";
 import { mayBeReplaced, servicesBetween } from "./core/deploy-group.ts";
-import { separateProjects } from "./core/projects.ts";
+import { type KnownContainer, separateProjects } from "./core/projects.ts";
 import { DeployPause } from "./deploy-pause.ts";
 import type { ContainerDependencies, ManagedContainer } from "./managed-container.ts";
 
@@ -29,12 +29,18 @@ const WAITING_SHARE = { slowRequests: 0.6, group: 0.8 };
 export class ComposeDeploys {
   readonly #deps: ContainerDependencies;
   readonly #containers: ReadonlyMap<string, ManagedContainer>;
+  readonly #outsiders: ReadonlyMap<string, KnownContainer>;
   /** By project. */
   readonly #pauses = new Map<string, DeployPause>();
   readonly #stopping = new AbortController();
   readonly agentStopping: AbortSignal = this.#stopping.signal;
 
-  constructor(deps: ContainerDependencies, containers: ReadonlyMap<string, ManagedContainer>) {
+  constructor(
+    deps: ContainerDependencies,
+    containers: ReadonlyMap<string, ManagedContainer>,
+    outsiders: ReadonlyMap<string, KnownContainer>,
+  ) {
+    this.#outsiders = outsiders;
     this.#deps = deps;
     this.#containers = containers;
     // The check is deferred, because the request is still entering its queue.
@@ -72,6 +78,16 @@ export class ComposeDeploys {
       () => this.#pauses.get(project)?.checkPropagated() === false || group.some(owesResponse),
       clock.nowMs() + MAX_SETTLING_MS,
     );
+  }
+
+  /** Whether the service's replacement is outside the mesh, so that held requests would wait in vain. */
+  isLeavingMesh(called: ManagedContainer): boolean {
+    const { project, composeService } = called.container;
+    const isReplacement = ({ container }: KnownContainer): boolean =>
+      container.state === "created" &&
+      container.project === project &&
+      container.composeService === composeService;
+    return [...this.#outsiders.values()].some(isReplacement) && !this.#hasOtherInstance(called);
   }
 
   /** Pauses the containers that need `called`, if a deploy is stopping it. @returns those containers */
@@ -125,7 +141,8 @@ export class ComposeDeploys {
         if (
           called.waiting.size > 0 &&
           called.restarts.awaited.length > 0 &&
-          this.#blocksReplacement(config.program, called.key)
+          (this.#blocksReplacement(config.program, called.key) ||
+            this.#leavesWithProject(config.program))
         )
           called.waiting.fail(
             `the last instance of ${called.key} cannot be replaced until this caller or its agent has stopped`,
@@ -220,6 +237,12 @@ export class ComposeDeploys {
           callers.every((one) => one.isStopping && one.container.project === project),
       )
     );
+  }
+
+  /** Compose can stop a dependency before its replacement shows that the whole project is leaving the mesh. */
+  #leavesWithProject(caller: ServiceKey): boolean {
+    const callers = this.#containersOf(caller, "running");
+    return callers.length > 0 && callers.every((one) => one.isStopping && this.isLeavingMesh(one));
   }
 
   #containersOf(service: ServiceKey | undefined, state: Container["state"]): ManagedContainer[] {

@@ -44,6 +44,9 @@ export class ContainerNames {
     const service = own?.service ?? (called && serviceKey(called.namespace, called.service));
     if (service === undefined) return [];
     const address = await this.#addresses().resolve(service);
+    // A starting server may look up its own name in order to listen there.
+    if (own?.running.includes(container) && !this.#isListed(service, [caller]))
+      return [container.address];
     if (own !== undefined) await this.#waitForRegistration(service, own.running);
     if (own?.addresses.length && this.#isUnannounced(service, own.running)) return own.addresses;
     if (address !== undefined) return [address];
@@ -72,13 +75,14 @@ export class ContainerNames {
     await promise.finally(clock.after(REGISTRATION_MS - ageMs, resolve)).finally(unobserve);
   }
 
-  #isListed(service: ServiceKey): boolean {
-    const { plane, containers } = this.#deps;
+  #isListed(
+    service: ServiceKey,
+    members: readonly KnownContainer[] = this.#deps.containers.membersOf(service),
+  ): boolean {
+    const { plane } = this.#deps;
     const entry = plane.table.entry(service);
     if (entry?.origin !== "live") return false;
-    const ids = containers
-      .membersOf(service)
-      .map(({ membership }) => membership?.local?.instance.id);
+    const ids = members.map(({ membership }) => membership?.local?.instance.id);
     return entry.set.endpoints().some(({ id, state }) => state !== "unhealthy" && ids.includes(id));
   }
 }

@@ -8,7 +8,7 @@ import { isolationWarnings } from "./core/project-warnings.ts";
 import type { KnownContainer } from "./core/projects.ts";
 import { groupCallersFirst } from "./core/stop-order.ts";
 import { isContainerAddress } from "./core/subnet.ts";
-import { completeShutdownStops } from "./engine-shutdown.ts";
+import { completeShutdownStops, isDockerStopping } from "./engine-shutdown.ts";
 import { type ContainerDependencies, ManagedContainer } from "./managed-container.ts";
 
 /** How long a call from an unknown address waits, because a container can call before Docker reports its start. */
@@ -19,6 +19,9 @@ const MAX_WAITING = 1_000;
 
 /** Pooled connections do not end by themselves, so a longer drain would only prolong a restart of the agent. */
 const TCP_SHUTDOWN_DRAIN_MS = 1_000;
+
+/** Limits the deregistrations at a shutdown, because a control plane on the same host is stopping too. */
+const SHUTDOWN_LEAVE_MS = 500;
 
 /** The containers that are on the bridge or have Weir labels. */
 export class Containers {
@@ -38,7 +41,7 @@ export class Containers {
 
   constructor(deps: ContainerDependencies) {
     this.#deps = deps;
-    this.#deploys = new ComposeDeploys(deps, this.#byId);
+    this.#deploys = new ComposeDeploys(deps, this.#byId, this.#outsiders);
   }
 
   /** @param container `undefined` if the container was removed */
@@ -163,15 +166,23 @@ export class Containers {
   async leave(): Promise<void> {
     this.#isLeaving = true;
     this.#deploys.stop();
-    const announced = completeShutdownStops(this, this.#deps);
     const { all } = this;
+    const isShutdown = await isDockerStopping(this.#deps);
+    if (isShutdown) await completeShutdownStops(this, this.#deps.clock);
+    // An engine that is merely unreachable stops no container.
+    if (!isShutdown || all.every((one) => !one.isStopping)) await this.#drainInOrder(all);
+    const { promise, resolve } = Promise.withResolvers<unknown>();
+    void Promise.all(all.map((one) => one.leave(0))).then(resolve);
+    await promise.finally(this.#deps.clock.after(SHUTDOWN_LEAVE_MS, () => resolve(undefined)));
+    await Promise.all(all.map((one) => one.signalled()));
+  }
+
+  async #drainInOrder(all: readonly ManagedContainer[]): Promise<void> {
     const isTcp = ({ membership }: ManagedContainer): boolean =>
       membership?.local?.instance.ports.some(({ protocol }) => protocol === "tcp") === true;
     // Databases and brokers leave last, because the requests that are being drained still need them.
     await this.#leaveCallersFirst(all.filter((one) => !isTcp(one)));
     await Promise.all(all.filter(isTcp).map((one) => one.leave(TCP_SHUTDOWN_DRAIN_MS)));
-    await announced;
-    await Promise.all(all.map((one) => one.leave(0).then(() => one.signalled())));
   }
 
   /** A request that is being drained may call other local services, so those services must still be registered. */

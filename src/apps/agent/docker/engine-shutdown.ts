@@ -1,3 +1,4 @@
+import type { Clock } from "../../../shared/timing/clock.ts";
 import { SIGNAL } from "./core/container.ts";
 import type { ContainerDependencies, ManagedContainer } from "./managed-container.ts";
 
@@ -12,16 +13,22 @@ interface ObservedContainers {
   observe(listener: () => void): void;
 }
 
-/** Call when the agent stops. If Docker is shutting down, waits for every stop that needs a signal from the agent. */
+/** Call when the agent stops. */
+export function isDockerStopping({
+  clock,
+  engine,
+}: Pick<ContainerDependencies, "clock" | "engine">): Promise<boolean> {
+  const verdict = Promise.withResolvers<boolean>();
+  const giveUp = (): void => verdict.resolve(true);
+  engine.negotiate().then(() => verdict.resolve(false), giveUp);
+  return verdict.promise.finally(clock.after(RESPONSE_MS, giveUp));
+}
+
+/** Waits for every stop of Docker's shutdown that needs a signal from the agent. */
 export async function completeShutdownStops(
   containers: ObservedContainers,
-  { clock, engine }: Pick<ContainerDependencies, "clock" | "engine">,
+  clock: Clock,
 ): Promise<void> {
-  const responds = Promise.withResolvers<boolean>();
-  const giveUp = (): void => responds.resolve(false);
-  engine.negotiate().then(() => responds.resolve(true), giveUp);
-  if (await responds.promise.finally(clock.after(RESPONSE_MS, giveUp))) return;
-
   for (const one of containers.all) one.noteDockerStopping();
   const { promise, resolve } = Promise.withResolvers<void>();
   const check = (): void => {

@@ -10,7 +10,7 @@ function read(
 ): Membership | undefined {
   return readMembership(
     aContainer({ labels: { service: "orders", ...labels }, exposedPorts: [80], ...changes }),
-    { namespace: "shop", locality: NO_LOCALITY },
+    { namespace: "shop", locality: NO_LOCALITY, docker: { containerRange: "10.87.0.0/17" } },
   );
 }
 

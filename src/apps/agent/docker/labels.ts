@@ -21,9 +21,17 @@ import type { ProbeResult } from "../../../shared/probe/prober.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
 import { type Container, LABEL_PREFIX, SIGNAL } from "./core/container.ts";
 import { PROJECT_LABEL } from "./core/projects.ts";
-import { NETWORK_NAME } from "./core/subnet.ts";
+import { type BridgeSubnet, NETWORK_NAME } from "./core/subnet.ts";
 
-const LABELS = ["service", "port", "protocol", "instance", "shared", "stop-signal"];
+const LABELS = [
+  "service",
+  "port",
+  "protocol",
+  "instance",
+  "shared",
+  "stop-signal",
+  "keep-forwarded-for",
+];
 
 const protocolSchema = z.enum(["http1", "http2", "grpc", "tcp"]);
 
@@ -66,7 +74,7 @@ type LabelDefaults = Pick<ProxyConfig, "namespace" | "locality">;
  */
 export function readMembership(
   container: Container,
-  defaults: LabelDefaults,
+  defaults: LabelDefaults & { readonly docker: Pick<BridgeSubnet, "containerRange"> },
 ): Membership | undefined {
   const labels = ownLabels(container);
   if (Object.keys(labels).length === 0) return undefined;
@@ -97,21 +105,27 @@ export function readMembership(
     );
   const { namespace, service } = splitServiceName(name, defaults.namespace);
   const ports = readPorts(labels, container.exposedPorts);
-  const unused = ["protocol", "instance", "shared"].find(
+  const unused = ["protocol", "instance", "shared", "keep-forwarded-for"].find(
     (one) => ports.length === 0 && one in labels,
   );
   if (unused !== undefined) throw labelError(unused, `has no effect without ${LABEL_PREFIX}port`);
+  const forwarding = readSwitch(labels, "keep-forwarded-for") && {
+    hiddenProxyNetwork: defaults.docker.containerRange,
+  };
   checkStopSignal(labels["stop-signal"], container);
   return {
     service: serviceKey(namespace, service),
-    isShared: readShared(labels["shared"]),
+    isShared: readSwitch(labels, "shared"),
     local:
       ports.length === 0 || container.isOneOff
         ? undefined
-        : readInstance(container, { service, ports }, instance, {
-            namespace,
-            locality: defaults.locality,
-          }),
+        : {
+            ...readInstance(container, { service, ports }, instance, {
+              namespace,
+              locality: defaults.locality,
+            }),
+            ...forwarding,
+          },
   };
 }
 
@@ -133,9 +147,10 @@ function ownLabels({ labels, imageLabels, isOnBridge }: Container): Container["l
   );
 }
 
-function readShared(text = "false"): boolean {
+function readSwitch(labels: Container["labels"], name: string): boolean {
+  const text = labels[name] ?? "false";
   if (text !== "true" && text !== "false")
-    throw labelError("shared", `is ${quoteUntrusted(text)}; write true or false`);
+    throw labelError(name, `is ${quoteUntrusted(text)}; write true or false`);
   return text === "true";
 }
 

@@ -38,7 +38,7 @@ import { SavedRegistrations } from "./saved-registrations.ts";
 import { ServiceProxies } from "./service-proxies.ts";
 import { admitStartingContainers } from "./starting-containers.ts";
 
-/** The interval at which the proxies of services without containers are closed. */
+/** The interval at which the proxies of services without containers are closed, and open ports are reviewed. */
 const SWEEP_MS = 10_000;
 
 type DockerStartOptions = RuntimeStartOptions & BridgeOptions;
@@ -214,6 +214,10 @@ async function serveContainers(
       .closeUnused(containers.activeServices(), clock.nowMs())
       .catch((err: unknown) => log.error({ err }, "an unused proxy did not stop cleanly"));
   cleanup.defer(repeatTogether(clock, SWEEP_MS, sweep));
+  const reviewPorts = async (): Promise<void> => {
+    for (const one of containers.all) await one.reviewOpenPorts();
+  };
+  cleanup.defer(repeatTogether(clock, SWEEP_MS, () => void reviewPorts()));
   const hostProblems = (): string[] =>
     [...new Set([follower.problem, bridgeProblem()])].flatMap((one) => one ?? []);
   host.proxy.addStatus({

@@ -15,6 +15,7 @@ import {
   memberWarnings,
   missingLabelWarnings,
   spoofingWarnings,
+  unlistedPortWarnings,
 } from "./core/container-warnings.ts";
 import { isContainerAddress } from "./core/subnet.ts";
 import type { DockerEngine } from "./io/engine.ts";
@@ -45,6 +46,7 @@ export interface ContainerDependencies {
 
 interface StopOrder {
   readonly agentStopping: AbortSignal;
+  isLeavingMesh(called: ManagedContainer): boolean;
   pauseCallers(called: ManagedContainer): void;
   resumeCallers(called: ManagedContainer): void;
   waitForCallers(called: ManagedContainer, drainMs: number): Promise<void>;
@@ -74,6 +76,8 @@ export class ManagedContainer {
   #registration: Registration | undefined;
   #paused: Registration | undefined;
   #labelProblem: string | undefined;
+  #openPorts: readonly string[] = [];
+  #portsReadAtMs = 0;
   #isLeaving = false;
   #maxDrainMs = Number.POSITIVE_INFINITY;
   #cancelReview: (() => void) | undefined;
@@ -109,6 +113,20 @@ export class ManagedContainer {
   /** Resolves when no request to Docker is pending for this container. */
   async signalled(): Promise<void> {
     await this.#signal.sending;
+  }
+
+  /** Reading the kernel's socket tables takes milliseconds, so the interval doubles with the container's age. */
+  async reviewOpenPorts(): Promise<void> {
+    const { clock, processes } = this.#deps;
+    const isDue = clock.wallMs() >= 2 * this.#portsReadAtMs - this.container.startedAtMs;
+    if (!isDue || this.wantedInstance() === undefined) return;
+    this.#portsReadAtMs = clock.wallMs();
+    const open = processes.openPorts(this.container);
+    // Requests are served between the reads for two containers.
+    await pause(clock, 0);
+    if (isDeepStrictEqual(open, this.#openPorts)) return;
+    this.#openPorts = open;
+    void this.update();
   }
 
   noteDockerStopping(): void {
@@ -177,6 +195,7 @@ export class ManagedContainer {
     const drainMs = (): number =>
       (this.#signal.stop?.drainUntilMs ?? Number.POSITIVE_INFINITY) - this.#deps.clock.wallMs();
     if (this.awaitsStopSignal) await this.#order.waitForCallers(this, drainMs());
+    const isDrained = !this.#order.isLeavingMesh(this);
     const ended = AbortSignal.any([exited.signal, this.#order.agentStopping]);
     let checked: Promise<boolean> | undefined;
     const keepsServing = (): Promise<boolean> => {
@@ -191,10 +210,15 @@ export class ManagedContainer {
       () => void keepsServing().then((isSo) => isSo || exited.abort()),
     );
     await proxy
-      .withdraw(local.key, Math.min(drainMs(), this.#maxDrainMs), exited.signal, async () => {
-        unwatch();
-        if (await keepsServing()) await this.#serveUntilKilled(known, ended);
-      })
+      .withdraw(
+        local.key,
+        isDrained ? Math.min(drainMs(), this.#maxDrainMs) : 0,
+        exited.signal,
+        async () => {
+          unwatch();
+          if (await keepsServing()) await this.#serveUntilKilled(known, ended);
+        },
+      )
       .finally(unwatch);
   }
 
@@ -290,6 +314,7 @@ export class ManagedContainer {
         : [
             ...missingLabelWarnings(container),
             ...spoofingWarnings(container),
+            ...unlistedPortWarnings(membership?.local?.instance.ports ?? [], this.#openPorts),
             ...(membership
               ? memberWarnings(container, membership.local?.instance.ports ?? [], {
                   gateway: config().docker.gateway,

@@ -1,16 +1,22 @@
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
-import type { ProbeTarget } from "../../../shared/probe/prober.ts";
+import type { Log } from "../../../shared/log/log.ts";
+import type { Prober, ProbeTarget } from "../../../shared/probe/prober.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import { type Container, type ContainerStop, findStop, type SentSignal } from "./core/container.ts";
-import type { ContainerDependencies } from "./managed-container.ts";
+import type { DockerEngine } from "./io/engine.ts";
+import type { HostProcesses } from "./io/host-processes.ts";
 
 /** An application that passes all these probes is taken to ignore its signal. */
 const LISTENING_CHECKS = { count: 4, intervalMs: 500 };
 
-type Dependencies = Pick<
-  ContainerDependencies,
-  "clock" | "log" | "engine" | "processes" | "prober"
->;
+interface Dependencies {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly engine: DockerEngine;
+  readonly processes: HostProcesses;
+  readonly prober: Prober;
+}
 
 /** Sends a container the stop signal that SIGCONT has replaced, and observes its effect. */
 export class StopSignal {

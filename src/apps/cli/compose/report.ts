@@ -13,7 +13,7 @@ export function reportLines(
     return isAll ? "All joined services" : services.join(", ");
   };
   return [
-    `${members.length} of ${project.services.length} services join the mesh. Check that each list begins with an open port, and has every port that containers call:`,
+    `${members.length} of ${project.services.length} services join the mesh. Check that weir.mesh/port lists every port that containers call. The agent probes the first one:`,
     ...members.map((member) => `  ${member.label.padEnd(width)}  ${portsOf(member)}`),
     "",
     ...findings.map((finding) => `- ${subjectOf(finding)}: ${finding.message}`),

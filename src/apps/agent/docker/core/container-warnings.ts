@@ -31,6 +31,15 @@ export function spoofingWarnings({
   );
 }
 
+/** @param open the ports on which the container listens, such as `80` and `8125/udp` */
+export function unlistedPortWarnings(listed: readonly Port[], open: readonly string[]): string[] {
+  const unlisted = open.filter((one) => !listed.some(({ port }) => String(port) === one));
+  if (listed.length === 0 || unlisted.length === 0) return [];
+  return [
+    `it also listens on ${unlisted.join(", ")}, but calls to its name reach only the ports in ${LABEL_PREFIX}port; if containers call another TCP port, add it there, and for UDP write none`,
+  ];
+}
+
 /** Returns the settings with which a container that has joined would lose requests or bypass the mesh. */
 export function memberWarnings(
   { dnsServers, dnsSearch, dnsOptions, stopSignal, publishedPorts, pid }: Container,

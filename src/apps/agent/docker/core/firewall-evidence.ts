@@ -10,8 +10,8 @@ export class FirewallEvidence {
     const [arrived = 0, passed = 0] = ["arrived", "passed"].map((name) =>
       Number(new RegExp(`counter ${name} \\{\\s*packets (\\d+)`).exec(listing)?.[1] ?? 0),
     );
-    if (arrived - passed > Math.max(TOLERANCE.packets, TOLERANCE.share * arrived))
-      this.#isDropping = true;
+    const tolerated = passed === 0 ? 0 : Math.max(TOLERANCE.packets, TOLERANCE.share * arrived);
+    if (arrived - passed > tolerated) this.#isDropping = true;
     else if (passed > 0) this.#isDropping = false;
     return this.#isDropping;
   }

@@ -35,6 +35,20 @@ test.each(["../run/resolv.conf", "/var/run/resolv.conf"])(
   },
 );
 
+test("the open ports omit loopback, established connections and the UDP sockets of clients", () => {
+  const [proc, container] = [new FakeProc(), aContainer({ pid: 7 })];
+  proc.setProcess(7, container.id, container.address);
+  proc.setSockets(7, "tcp", "00000000:0050 0:0 0A", "0B00007F:9000 0:0 0A", "0200570A:0051 0:0 01");
+  proc.setSockets(
+    7,
+    "tcp6",
+    `${"0".repeat(32)}:0052 0:0 0A`,
+    `${"0".repeat(24)}01000000:0053 0:0 0A`,
+  );
+  proc.setSockets(7, "udp", "00000000:1FBD 0:0 07", "00000000:9000 0:0 07");
+  expect(new HostProcesses(proc.root).openPorts(container)).toEqual(["80", "82", "8125/udp"]);
+});
+
 test("a firewall is reported from its first drops until calls pass again", async () => {
   let listing = "";
   const network = new HostNetwork(
@@ -50,7 +64,7 @@ test("a firewall is reported from its first drops until calls pass again", async
   };
   expect([
     await isReported(900, 895),
-    await isReported(4, 0),
+    await isReported(1, 0),
     await isReported(0, 0),
     await isReported(1, 1),
   ]).toEqual([false, true, true, false]);

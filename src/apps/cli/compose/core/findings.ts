@@ -77,7 +77,7 @@ function hostRules({ host, members }: Plan, { perToken, perAgent }: ServiceLimit
   ];
 }
 
-function portRules({ isMeshOnly }: Plan): Rule[] {
+function portRules({ host, isMeshOnly }: Plan): Rule[] {
   const direct = 'so "weir.mesh/port: none" lets callers connect directly';
   return [
     [
@@ -99,6 +99,14 @@ function portRules({ isMeshOnly }: Plan): Rule[] {
       "shared-namespace",
       ({ whyNone }) => whyNone === "guests",
       `Another service shares this address and identity through network_mode, ${direct}. To change that, list the ports of both there, and set weir.mesh/protocol.`,
+    ],
+    [
+      "health-check",
+      ({ service, ports }) =>
+        ports.length > 0 &&
+        (service.healthCheck[0] ?? host.images.get(service.image)?.healthCheck[0] ?? "NONE") !==
+          "NONE",
+      "A container gets no calls while Docker reports it as unhealthy, even if it is the only one. Check that `docker compose ps` shows it as healthy.",
     ],
     [
       "protocol-unknown",
@@ -128,7 +136,7 @@ function nameRules({ host, isMeshOnly }: Plan): Rule[] {
     [
       "network-order",
       ({ prefersMesh }) => prefersMesh && !host.hasGatewayPriority,
-      `Docker prefers ${NETWORK_NAME} to internal networks and to names that sort after it, for the default route and its own DNS answers. Those answers need the agent, and can name another project's container. Give the network an earlier name, or set "gw_priority: -1" on ${NETWORK_NAME} (Docker 28, Compose 2.33.1).`,
+      `Docker ranks ${NETWORK_NAME} above one of this service's networks, which is internal or comes later in the alphabet. Calls on that network may therefore wait for the agent after a reboot. To avoid that, set "gw_priority: -1" on ${NETWORK_NAME} (Docker 28, Compose 2.33.1).`,
     ],
     [
       "pre-start-hooks",
@@ -194,7 +202,7 @@ const BEHAVIOUR_RULES: readonly Rule[] = [
   [
     "outside-names",
     ({ service }) => service.dnsServers.length === 0,
-    "While the agent is down, outside names resolve only if you add a second server to dns.",
+    "While the agent is down, connections through the mesh fail, and outside names resolve only if you add a second server to dns.",
   ],
   [
     "http-timeout",

@@ -34,7 +34,8 @@ function serviceLines(member: Member, plan: Plan, usualNetworks: string): string
     `!override ${flow([...new Set([first, ...own])].filter((one) => one !== "."))}`;
   return [
     "<<: *weir",
-    `labels: ${flow(labelsOf(member))}`,
+    "labels:",
+    ...Object.entries(labelsOf(member)).map(([name, value]) => `  ${name}: ${flow(value)}`),
     networks !== usualNetworks && `networks: ${networks}`,
     dnsServers.length > 0 && `dns: ${prepend(plan.agentAddress, dnsServers)}`,
     dnsSearch.length > 0 && `dns_search: ${prepend(MESH_DOMAIN, dnsSearch)}`,
@@ -52,6 +53,7 @@ function labelsOf({ label, ports, drainsBeforeStop, service }: Member): Record<s
     service: label,
     port: numbers.length > 1 ? numbers.join() : (numbers[0] ?? "none"),
     protocol: new Set(protocols).size > 1 ? protocols.join() : protocols[0],
+    "keep-forwarded-for": protocols.includes("http1") && "true",
     "stop-signal": isSignalReplaced ? service.stopSignal : undefined,
   };
   return Object.fromEntries(
