@@ -75,8 +75,10 @@ export class OrphanManager {
   readonly #underWay = new Set<InstanceRecord>();
   /** The instances to probe in this round, in reverse order. */
   #queue: InstanceRecord[] = [];
-  /** The former owner of each adopted instance. */
-  readonly #adopted = new WeakMap<InstanceRecord, string>();
+  /** The lease group at the former owner of each adopted instance. */
+  readonly #adopted = new WeakMap<InstanceRecord, RecordLeases>();
+  /** For each lease group, the last time at which its replica may have accepted renewals unnoticed. */
+  readonly #servedAtMs = new WeakMap<RecordLeases, number>();
   #adoptedCount = 0;
   readonly #abort = new AbortController();
   #sureSinceMs: number | undefined;
@@ -132,10 +134,11 @@ export class OrphanManager {
 
   /** Updates the set of absent owners. A replica that restarts reclaims its instances by itself. */
   #missOwners(nowMs: number): void {
-    const { registry, stateOf, random } = this.#options;
+    const { registry, stateOf, random, hasNoClients } = this.#options;
     for (const [replicaId, group] of registry.foreign) {
       const state = stateOf(replicaId);
       if (state === "alive") this.#aliveAtMs.set(group, nowMs);
+      if (!hasNoClients(replicaId)) this.#servedAtMs.set(group, nowMs);
       if (isLive(state) || group.size === 0) this.#absent.delete(replicaId);
       else if (!this.#absent.has(replicaId)) {
         // A replica that was never seen may be about to appear, so allow it the full time until it counts as dead.
@@ -220,21 +223,24 @@ export class OrphanManager {
     const silentMs = isOwnerDown ? DEAD_AFTER_MS + record.instance.leaseMs : 0;
     if (aliveAtMs !== undefined && !record.isSuspect)
       registry.unowned.heardAtMs.set(record, aliveAtMs - silentMs);
-    this.#adopted.set(record, record.group.ownerId);
+    this.#adopted.set(record, record.group);
     registry.adopt(record, registry.unowned.group, nowMs);
     this.#adoptedCount++;
   }
 
   /**
    * Whether the client of an instance that this replica took over from another replica is gone. True if the former
-   * owner is known to have no clients, and the client, which can renew at any replica (Eureka), has not renewed its
+   * owner has had no clients for a whole lease, and the client, which can renew at any replica (Eureka), has not renewed its
    * lease.
    */
   #hasLapsed(record: InstanceRecord): boolean {
-    const formerId = this.#adopted.get(record);
+    const { clock, hasNoClients } = this.#options;
+    const former = this.#adopted.get(record);
+    if (former === undefined) return false;
+    const servedAtMs = this.#servedAtMs.get(former) ?? Number.NEGATIVE_INFINITY;
     return (
-      formerId !== undefined &&
-      this.#options.hasNoClients(formerId) &&
+      hasNoClients(former.ownerId) &&
+      clock.nowMs() - servedAtMs >= record.instance.leaseMs &&
       record.group === this.#options.registry.unowned.group &&
       renewsAtAnyReplica(record.instance)
     );

@@ -51,6 +51,7 @@ test.each([
   ["a repeated drain from a lagging replica does not bring an evicted instance back", 540596],
   ["an undrain with outdated content does not bring an evicted instance back", 1267716],
   ["concurrent changes at two replicas leave room for a deletion", 2303941],
+  ["a Eureka client has time to renew after its partitioned replica crashes", 2883245],
   ["a repair uses storage that was added after it had failed", 762751],
 ])("%s", async (_, seed) => {
   expect((await runPlan(planWithFeatures(seed))).violation).toBeUndefined();
