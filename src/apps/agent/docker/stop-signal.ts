@@ -8,7 +8,7 @@ import type { DockerEngine } from "./io/engine.ts";
 import type { HostProcesses } from "./io/host-processes.ts";
 
 /** An application that passes all these probes is taken to ignore its signal. */
-const LISTENING_CHECKS = { count: 4, intervalMs: 500 };
+const LISTENING_CHECKS = { count: 4, intervalMs: 500, timeoutMs: 3_000 };
 
 interface Dependencies {
   readonly clock: Clock;
@@ -88,13 +88,12 @@ export class StopSignal {
   /** Sends the signal, and resolves with whether the application keeps serving, as it does under `sh -c`. */
   async isIgnored(target: ProbeTarget | undefined, cancelled: AbortSignal): Promise<boolean> {
     const { clock, prober } = this.#deps;
-    const { count, intervalMs } = LISTENING_CHECKS;
+    const { count, intervalMs, timeoutMs } = LISTENING_CHECKS;
     this.send();
     for (let check = 0; check < count; check++) {
       if (target === undefined || this.stop === undefined) return false;
       await pause(clock, intervalMs, cancelled).catch(() => undefined);
-      if (cancelled.aborted || !(await prober.probe(target, intervalMs, cancelled)).ok)
-        return false;
+      if (cancelled.aborted || !(await prober.probe(target, timeoutMs, cancelled)).ok) return false;
     }
     return true;
   }
