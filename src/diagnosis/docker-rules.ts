@@ -14,7 +14,7 @@ export const DOCKER_RULES: readonly DiagnosisRule[] = [
       findProblems(
         facts,
         ({ container }) => container === "",
-        "docker compose logs agent    # on the agent's host, after following the advice above",
+        "docker info    # on the agent's host, unless the finding names another command",
       ),
   },
   {
