@@ -42,6 +42,8 @@ export interface MeshFacts {
   /** The problems that agents report; `undefined` if the server is too old to collect them. */
   readonly reported?: ReportedStatus | undefined;
   readonly regions?: readonly RegionView[] | undefined;
+  /** `undefined` without a CA. A service's Access resource can override the mode. */
+  readonly meshMode?: MeshMode | undefined;
   /** Replicas that use a copy of another replica's key; `undefined` without a CA. */
   readonly clonedReplicaIds?: readonly string[] | undefined;
   readonly sharedHolders?: readonly string[] | undefined;

@@ -61,6 +61,8 @@ export class EndpointLoad {
   /** The share of recent responses that were not failures, 0 to 1. */
   successRate = FLOAT;
   failuresInARow = 0;
+  /** How many of those failures were missed deadlines of an endpoint that was slow, but working. */
+  slowInARow = 0;
   /** The endpoint's latest load report; `undefined` if it has never reported. */
   report: LoadReport | undefined;
   reportedAtMs = FLOAT;
@@ -87,6 +89,15 @@ export class EndpointLoad {
     this.endpoint = endpoint;
     this.speed = this.reliability = this.likelySpeed = this.successRate = this.reportedCost = 1;
     this.owedTurns = this.reportedAtMs = 0;
+  }
+
+  /** The consecutive failures that count towards an ejection. */
+  get failureStreak(): number {
+    return this.failuresInARow - this.slowInARow;
+  }
+
+  endFailureRow(): void {
+    this.failuresInARow = this.slowInARow = 0;
   }
 
   responded(nowMs: number): void {

@@ -91,8 +91,10 @@ export class EndpointScorer {
       load.unanswered = Math.min(load.unanswered, load.inFlight);
     } else {
       load.unanswered = 0;
-      load.failuresInARow = outcome === "failure" ? load.failuresInARow + 1 : 0;
-      if (outcome === "failure") load.failedAtMs = nowMs;
+      if (outcome === "failure") {
+        load.failuresInARow += 1;
+        load.failedAtMs = nowMs;
+      } else load.endFailureRow();
       load.successRate += ((outcome === "failure" ? 0 : 1) - load.successRate) / OUTCOMES;
       load.errorsInARow = outcome === "success" ? 0 : load.errorsInARow + 1;
       load.errors.add(outcome === "success" ? 0 : 1, TURNS);

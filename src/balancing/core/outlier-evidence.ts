@@ -73,7 +73,7 @@ export function isStreakSignificant(
   { expectedRate }: AlternativeFailureRates,
   isDrastic: boolean,
 ): boolean {
-  const chance = expectedRate ** Math.min(load.failuresInARow, MAX_COUNTED_ROW);
+  const chance = expectedRate ** Math.min(load.failureStreak, MAX_COUNTED_ROW);
   return chance < MAX_CHANCE[isDrastic ? "drastic" : "usual"];
 }
 

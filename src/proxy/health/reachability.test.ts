@@ -187,6 +187,33 @@ test.each([
   },
 );
 
+test.each([
+  ["an abandoned request", "cancelled", "unanswered", 1, 0],
+  ["four errors", "failure", undefined, 4, 0],
+  ["five errors", "failure", undefined, 5, 1],
+] as const)(
+  "missed deadlines of a working endpoint add nothing to the evidence of %s",
+  (_, outcome, verdict, count, ejections) => {
+    const { service, load } = serviceOf("ab").suspect("a");
+    for (let i = 0; i < 7 + count; i++) {
+      service.begin(load, 0);
+      if (i < 7) service.end(load, "failure", 0, 1, { ...ANY_ATTEMPT, verdict: "slow" });
+      else service.end(load, outcome, 0, 1, { ...ANY_ATTEMPT, verdict });
+    }
+    expect(service.stats.ejections).toBe(ejections);
+  },
+);
+
+test("a success also ends a row of missed deadlines, so that they excuse no later errors", () => {
+  const { service, load } = serviceOf("ab").suspect("a");
+  for (let i = 0; i < 13; i++) {
+    service.begin(load, 0);
+    const verdict = i < 7 ? "slow" : undefined;
+    service.end(load, i === 7 ? "success" : "failure", 0, 1, { ...ANY_ATTEMPT, verdict });
+  }
+  expect(service.stats.ejections).toBe(1);
+});
+
 test("an ejected endpoint that gets no trial request is restored by passing health checks, but only once per outage", async () => {
   const { service, ejections, suspect, alive, pass, clock } = serviceOf("ab");
   const metadata = new Map([[SOURCE_ADDRESS_LABEL, "loopback"]]);

@@ -402,7 +402,7 @@ export class UpstreamService {
 
   /** Records that the application accepted a long-lived attempt, such as a TCP connection. */
   answered(load: EndpointLoad, request: OutboundRequest, startedAtMs: number, nowMs: number): void {
-    load.failuresInARow = 0;
+    load.endFailureRow();
     this.health.answered(load, request, startedAtMs, nowMs);
   }
 
@@ -427,6 +427,7 @@ export class UpstreamService {
     else if (isEvidence) this.health.failed(load, request, cause, startedAtMs, nowMs);
     this.#scores.ended(load, scored, Math.max(0, firstByteAtMs - startedAtMs), nowMs);
     if (scored === "success") load.succeededAtMs = nowMs;
+    else if (scored === "failure" && verdict === "slow") load.slowInARow += 1;
     if (isAnswer) this.health.answered(load, request, startedAtMs, firstByteAtMs);
     else if (isEvidence) this.health.judge(load, findings, nowMs);
   }

@@ -145,7 +145,7 @@ export class ServiceHealth {
     const connections = this.#connectionsOf(load);
     if (connections !== undefined) this.#established.observe(run, connections);
     if (this.#failsPriority(load, attempt, nowMs)) return;
-    const isStreak = load.failuresInARow >= OUTLIER_FAILURE_STREAK && load.health === SERVING;
+    const isStreak = load.failureStreak >= OUTLIER_FAILURE_STREAK && load.health === SERVING;
     if (this.#endsHarmfulEjections(load, nowMs) || !(isStreak || run.isLasting(0))) return;
     const others = meanFailureRates(
       this.#evidence.withoutSilent(this.#service.usable, nowMs),
@@ -156,7 +156,7 @@ export class ServiceHealth {
     const isLasting = run.isLasting(others.expectedRate) && !this.#isVouchedFor(load, run);
     if (!isLasting && !(isStreak && this.#maySkip(load, others))) return;
     this.#former ??= others;
-    const why = isLasting ? run.evidence : `${load.failuresInARow} requests in a row failed`;
+    const why = isLasting ? run.evidence : `${load.failureStreak} requests in a row failed`;
     this.#apply([load], { type: isLasting ? "failed" : "skipped", cause: run.cause, why }, nowMs);
   }
 
