@@ -12,7 +12,7 @@ import type { CallerDifference } from "../gen/weir/v1/route.ts";
 import type { ClusterSummary } from "../replication/cluster-status.ts";
 import type { CertificateState } from "../shared/core/gateway-report.ts";
 import type { ReportedStatus } from "../shared/core/status-report.ts";
-import type { CaExpiryStatus } from "../shared/core/trust.ts";
+import type { CaExpiryStatus, SecurityMode } from "../shared/core/trust.ts";
 import type { TrafficIncidents } from "../telemetry/core/health/service-health.ts";
 import type { CertificateFacts } from "./check-probe.ts";
 
@@ -43,7 +43,7 @@ export interface MeshFacts {
   readonly reported?: ReportedStatus | undefined;
   readonly regions?: readonly RegionView[] | undefined;
   /** `undefined` without a CA. A service's Access resource can override the mode. */
-  readonly meshMode?: MeshMode | undefined;
+  readonly meshMode?: SecurityMode | undefined;
   /** Replicas that use a copy of another replica's key; `undefined` without a CA. */
   readonly clonedReplicaIds?: readonly string[] | undefined;
   readonly sharedHolders?: readonly string[] | undefined;

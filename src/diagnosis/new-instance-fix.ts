@@ -5,7 +5,6 @@ import { cliServiceName } from "./service-name.ts";
 /** Whether each service is strict. The map is kept, because a rule can ask about every service of a large mesh. */
 const strictServices = new WeakMap<MeshFacts, ReadonlyMap<string, boolean>>();
 
-/** A service that is not listed probably has the mode of all others. */
 function isStrict(facts: MeshFacts, name: string): boolean {
   const modes =
     strictServices.get(facts) ??
@@ -16,7 +15,7 @@ function isStrict(facts: MeshFacts, name: string): boolean {
       ]),
     );
   strictServices.set(facts, modes);
-  return modes.get(name) ?? (modes.size > 0 && !facts.callers?.some((one) => !one.isStrict));
+  return modes.get(name) ?? facts.meshMode === "strict";
 }
 
 /**
@@ -30,5 +29,5 @@ export function newInstanceFix(
   address = "HOST:PORT",
 ): string {
   if (!isStrict(facts, name)) return weirCommand(facts, `register ${name} ${address}${flags}`);
-  return `${weirCommand(facts, `token create --service ${name}`)}    # then start another instance with weir agent --join TOKEN${flags}`;
+  return `${weirCommand(facts, `token create --service ${name}`)}    # then start an instance with weir agent --join TOKEN${flags}`;
 }

@@ -56,7 +56,7 @@ export const REGISTRY_RULES: readonly DiagnosisRule[] = [
       violationIf(facts.services.length === 0 && !facts.externalServices?.length, () => ({
         subject: "services",
         what: "No instance has registered.",
-        fix: weirCommand(facts, "register orders 127.0.0.1:8081"),
+        fix: newInstanceFix(facts, "orders", "", "127.0.0.1:8081"),
       })),
   },
 ];

@@ -1,9 +1,10 @@
 import { describeCertificateExpiry } from "../../../diagnosis/gateway-rules.ts";
+import { newInstanceFix } from "../../../diagnosis/new-instance-fix.ts";
 import { NEAR_LIMIT_SHARE, type RuleViolation, violationIf } from "../../../diagnosis/rule.ts";
 import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { portOf } from "../../../shared/core/host-port.ts";
 import { NO_ROUTE_PHRASE } from "../../../shared/core/problem-phrases.ts";
-import type { AgentAdminFacts, CheckRule, LocalAgentFacts } from "./facts.ts";
+import type { AgentAdminFacts, CheckFacts, CheckRule, LocalAgentFacts } from "./facts.ts";
 
 /** The minimum number of refused retries for their ratio to be meaningful. */
 const MIN_REFUSED = 10;
@@ -17,16 +18,20 @@ function isShortOfFiles({ openFiles: { count, limit } }: AgentAdminFacts): boole
   return limit > 0 && count > limit * NEAR_LIMIT_SHARE;
 }
 
-function fixOfWaiting(whyNotReady: string): string {
-  return whyNotReady.includes(NO_ROUTE_PHRASE)
-    ? "weir apply -f ROUTE_FILE    # or correct the gateway's --route"
-    : "weir register SERVICE HOST:PORT    # register the services that the agent is waiting for, or remove them from its subscribe setting";
+function fixOfWaiting(facts: CheckFacts, whyNotReady: string): string {
+  if (whyNotReady.includes(NO_ROUTE_PHRASE))
+    return "weir apply -f ROUTE_FILE    # or correct the gateway's --route";
+  return `${newInstanceFix(facts, "SERVICE")}    # for each service that the agent is waiting for, or remove the service from its subscribe setting`;
 }
 
 function ofAgent(
-  find: (pages: AgentAdminFacts, agent: LocalAgentFacts) => readonly RuleViolation[],
+  find: (
+    pages: AgentAdminFacts,
+    agent: LocalAgentFacts,
+    facts: CheckFacts,
+  ) => readonly RuleViolation[],
 ): CheckRule["find"] {
-  return ({ agent }) => agent?.pages && find(agent.pages, agent);
+  return (facts) => facts.agent?.pages && find(facts.agent.pages, facts.agent, facts);
 }
 
 /** Advice for the user, for each instance state that the agent cannot recover from by itself. */
@@ -69,12 +74,12 @@ export const AGENT_RULES: readonly CheckRule[] = [
     severity: "error",
     title: "The agent is not ready",
     why: "Until the agent is ready, load balancers send it no requests, and `weir agent -- COMMAND` does not start the command.",
-    find: ofAgent(({ id, isReady, whyNotReady, controlPlane }) =>
+    find: ofAgent(({ id, isReady, whyNotReady, controlPlane }, _, facts) =>
       violationIf(!isReady, () => ({
         subject: `agent ${id}`,
         what: `The agent is not ready: ${whyNotReady}.`,
         fix: controlPlane.isConnected
-          ? fixOfWaiting(whyNotReady)
+          ? fixOfWaiting(facts, whyNotReady)
           : `weir check --server ${controlPlane.address || "HOST:PORT"}`,
       })),
     ),

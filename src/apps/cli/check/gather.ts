@@ -6,6 +6,7 @@ import type {
 } from "../../../api/control-plane-api.ts";
 import type { PortInspector, TlsTrustOptions } from "../../../diagnosis/check-probe.ts";
 import type { ServiceFacts } from "../../../diagnosis/facts.ts";
+import { trustFromWire } from "../../../identity/member/identity-client.ts";
 import { hasErrorCondition } from "../../../shared/core/error-condition.ts";
 import { isWildcard, portOf, withoutPort } from "../../../shared/core/host-port.ts";
 import { NO_METADATA } from "../../../shared/core/instance.ts";
@@ -95,6 +96,7 @@ export async function gatherCheckFacts(
     callerSupport: plane.callerSupport,
     reported: plane.reported,
     regions: plane.regions,
+    meshMode: plane.meshMode,
     clonedReplicaIds: plane.clonedReplicaIds,
     sharedHolders: plane.sharedHolders,
     agent,
@@ -117,6 +119,7 @@ interface PlaneFacts
     | "callerSupport"
     | "reported"
     | "regions"
+    | "meshMode"
     | "clonedReplicaIds"
     | "sharedHolders"
   > {
@@ -155,7 +158,7 @@ async function gatherControlPlane(context: Context, question: CheckScope): Promi
     );
     facts.regions = await gatherRegions(api, question.namespace);
     facts.callerSupport = await gatherCallerSupport(api, question.connect, question.namespace);
-    if (question.target.usesTls) Object.assign(facts, await gatherClones(api));
+    if (question.target.usesTls) Object.assign(facts, await gatherAuthority(api));
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     facts.failure = error;
@@ -185,13 +188,17 @@ async function gatherRegions(
   }));
 }
 
-/** Fetches replica ids and identities that are used twice. Ignores errors, as a replica without a CA rejects the call. */
-async function gatherClones(api: ControlPlaneApi) {
+/** Fetches the mesh's mode, and the ids that are used twice. Ignores errors, as a replica without a CA rejects the call. */
+async function gatherAuthority(api: ControlPlaneApi) {
   const authority = await api.identity.getAuthority({}).catch((error: unknown) => {
     if (error instanceof MeshError) return undefined;
     throw error;
   });
-  return { clonedReplicaIds: authority?.clonedReplicaIds, sharedHolders: authority?.sharedHolders };
+  return {
+    meshMode: authority?.trust && trustFromWire(authority.trust).mode,
+    clonedReplicaIds: authority?.clonedReplicaIds,
+    sharedHolders: authority?.sharedHolders,
+  };
 }
 
 /** @param namespace keep only this namespace's service alarms; `""` keeps all */

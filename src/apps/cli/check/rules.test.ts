@@ -11,6 +11,7 @@ import {
 } from "../../../../test/support/check/alarm-faults.ts";
 import {
   type FactsChange,
+  withAgentPages,
   withAgents,
   withCluster,
   withOrders,
@@ -201,7 +202,7 @@ test("`weir check` does not advise a plaintext instance for a service in strict 
   const strict = withOrdersCallers({ isStrict: true });
   const found = findings((well) => strict(withOrders({ id: "a" })(well)));
   expect(found.find(({ id }) => id === "single-instance")?.fix).toBe(
-    "weir token create --service orders    # then start another instance with weir agent --join TOKEN",
+    "weir token create --service orders    # then start an instance with weir agent --join TOKEN",
   );
 });
 
@@ -211,6 +212,16 @@ test("`weir check` advises a joined agent as the primary of a strict service tha
   expect(found.find(({ id }) => id === "backups-only")?.fix).toContain(
     "weir agent --join TOKEN --priority 0",
   );
+});
+
+test.each([
+  ["strict", /^weir token create --service \w+ /],
+  ["permissive", /^weir register /],
+] as const)("the advice for a service without instances follows the mode %s", (meshMode, fix) => {
+  const waiting = withAgentPages({ isReady: false, whyNotReady: "nothing is known of orders" });
+  const found = findings((well) => ({ ...waiting(well), services: [], callers: [], meshMode }));
+  for (const rule of ["nothing-registered", "agent-not-ready"])
+    expect(found.find(({ id }) => id === rule)?.fix).toMatch(fix);
 });
 
 test("rule ids are unique", () => {

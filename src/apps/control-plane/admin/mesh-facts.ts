@@ -81,6 +81,7 @@ export function collectMeshFacts(
       differences ??= reviewServices(plane, discovery.views());
       return { differences, isPartial: false };
     },
+    meshMode: plane.rights.rules?.mode,
     clonedReplicaIds: admin.ca?.clonedIds,
     sharedHolders: admin.ca?.sharedHolders,
   };
