@@ -86,7 +86,8 @@ function sourceOf(
     const waiting = lost || "the control plane has not answered yet";
     return { source: "disk", replicaId: "", ageMs, problem: waiting };
   }
-  const held = set.heldCount === 0 ? "" : `${set.heldCount} are kept though it does not list them`;
+  const held =
+    set.heldCount === 0 ? "" : `its list is incomplete or outdated for ${set.heldCount} of them`;
   return { source: "replica", replicaId, ageMs, problem: lost || held };
 }
 

@@ -133,7 +133,7 @@ function controlPlane(text: MetricsBuilder, input: MetricsInput, services: Servi
   text.gauge("weir_agent_services_from_last_known_good", help, one(saved));
   text.gauge(
     "weir_agent_held_endpoints",
-    "Endpoints retained only because the control plane's instance list may still be incomplete.",
+    "Endpoints that the agent retains or ignores, because the control plane's instance list may be incomplete or outdated.",
     services.map(({ key, set }) => ({ labels: { service: key }, value: set.heldCount })),
   );
 }

@@ -37,7 +37,10 @@ export const AgentState = {
   AGENT_STATE_SYNCED: 1,
   /** AGENT_STATE_STALE - The agent has not yet acknowledged an update. */
   AGENT_STATE_STALE: 2,
-  /** AGENT_STATE_HELD - The agent retains endpoints that the replica omitted, because the replica's instance list may still be incomplete. */
+  /**
+   * AGENT_STATE_HELD - The agent retains endpoints that the replica omitted, or ignores outdated ones, because the replica's instance
+   * list may still be incomplete.
+   */
   AGENT_STATE_HELD: 3,
   /** AGENT_STATE_NACKED - The agent rejected part of an update. */
   AGENT_STATE_NACKED: 4,

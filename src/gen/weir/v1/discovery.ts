@@ -362,7 +362,10 @@ export interface ResourceAck {
   rejected: RejectedEndpoint[];
   /** True if the digests of consecutive updates did not match the agent's endpoints. */
   digestMismatch: boolean;
-  /** True while the agent retains endpoints that were missing from an update with `settled` set to false. */
+  /**
+   * True while the agent retains endpoints that an update with `settled` set to false omitted, or ignores endpoints
+   * that the server lists in an outdated state.
+   */
   held: boolean;
 }
 
