@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { join, relative, resolve } from "node:path";
 import { environment, root } from "./run-step.mjs";
 import { recordFaults } from "./test/budget.ts";
-import { readDurations, recordPath, writeDurations } from "./test/durations.ts";
+import { readRecordOrExit, recordPath, writeDurations } from "./test/durations.ts";
 import { measuredSteps } from "./test/measured-steps.ts";
 import { SUITES } from "./test/suites.ts";
 
@@ -25,17 +25,8 @@ if (unknown !== undefined) {
   process.exit(2);
 }
 
-function readRecord(name) {
-  try {
-    return readDurations(recordPath(name));
-  } catch (error) {
-    process.stderr.write(`${error.message}\n`);
-    process.exit(2);
-  }
-}
-
 for (const { name, steps, files } of suites) {
-  const record = readRecord(name);
+  const record = readRecordOrExit(name);
   writeDurations(recordPath(name), new Map([...record].filter(([file]) => files.has(file))));
   const due = [...given, ...recordFaults(steps, record).keys()].filter((file) => files.has(file));
   if (due.length === 0) continue;
@@ -45,7 +36,7 @@ for (const { name, steps, files } of suites) {
     env: { ...environment, INIT_CWD: root },
     stdio: "inherit",
   });
-  const unrecorded = [...recordFaults(steps, readDurations(recordPath(name))).keys()];
+  const unrecorded = [...recordFaults(steps, readRecordOrExit(name)).keys()];
   for (const file of unrecorded)
     process.stderr.write(
       `${file} is not recorded, because a test failed or was skipped. To install missing tools, run: npm run pretest:full\n`,

@@ -10,7 +10,7 @@ import { parseArgs, stripVTControlCharacters } from "node:util";
 import { findProgram, programsOfSuite } from "./pinned-programs.ts";
 import { environment, root } from "./run-step.mjs";
 import { ALLOWED_SKIPS } from "./test/allowed-skips.ts";
-import { growthReport, readDurations, recordPath, writeDurations } from "./test/durations.ts";
+import { growthReport, readRecordOrExit, recordPath, writeDurations } from "./test/durations.ts";
 import { failureLines, Results } from "./test/results.ts";
 import { runVitest } from "./test/run-vitest.ts";
 import { argumentsOf, COVERED_STEPS, filesOf, groupOf, SUITES } from "./test/suites.ts";
@@ -35,7 +35,7 @@ const {
   record: isRecorded,
   shard,
 } = flags();
-const record = readRecord();
+const record = readRecordOrExit(suite);
 const logName = `node_modules/.cache/weir-tests/${suite}.log`;
 const logPath = join(root, logName);
 const results = new Results();
@@ -95,15 +95,6 @@ function choose(suite, group, paths) {
   throw new Error(
     `${SUITES[suite].command} has no file ${unknown}. To run any file or folder: npx vitest run PATH`,
   );
-}
-
-function readRecord() {
-  try {
-    return readDurations(recordPath(suite));
-  } catch (error) {
-    process.stderr.write(`${error.message}\n`);
-    process.exit(2);
-  }
 }
 
 /** Holds all temporary files of the quick suite, so that even a failed or interrupted run leaves none behind. */
@@ -197,7 +188,7 @@ if (results.passed + results.failed === 0)
 const isCi = !["", "0", "false"].includes(process.env.CI ?? "");
 const allowedSkips = isCi ? ALLOWED_SKIPS : undefined;
 const { text, isGood } = results.summary({ isVerbose, allowedSkips });
-if (isRecorded) writeDurations(recordPath(suite), results.updated(readRecord()));
+if (isRecorded) writeDurations(recordPath(suite), results.updated(readRecordOrExit(suite)));
 print(text);
 // A file whose tests are all marked for another suite has nothing to run, but still needs a record.
 process.exitCode = isGood || (isRecorded && !isCi && results.failed === 0) ? 0 : 1;

@@ -51,6 +51,16 @@ export function readDurations(path: string): Durations {
   return durations;
 }
 
+/** Reads a suite's record for a command, which ends with a usage error if the record is malformed. */
+export function readRecordOrExit(suite: string): Durations {
+  try {
+    return readDurations(recordPath(suite));
+  } catch (error) {
+    process.stderr.write(`${(error as Error).message}\n`);
+    process.exit(2);
+  }
+}
+
 export function writeDurations(path: string, durations: Durations): void {
   const lines = [...durations]
     .sort(([a], [b]) => (a < b ? -1 : 1))
