@@ -5,10 +5,8 @@ import { invariant } from "../../shared/core/invariant.ts";
 import { dialOptions, timePerAddress } from "../../shared/listener/dial.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { TUNNEL_STATUS_PROTOCOL } from "../tcp/tunnel-status.ts";
+import { enableKeepAlive } from "./keep-alive.ts";
 import { openWithBorrowedBytes, readTunnelBytes } from "./socket-reader.ts";
-
-/** The delay before TCP keep-alive probes, which detect dead machines while a stream is silent for hours. */
-export const KEEP_ALIVE_DELAY_MS = 30_000;
 
 export interface PoolTlsSupport {
   readonly dialer: TlsDialer;
@@ -40,13 +38,11 @@ export function openEndpointSocket(
       localPort,
       family: isIP(sourceAddress),
     }),
-    keepAlive: true,
-    keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
     allowHalfOpen: true,
   };
   if (tls === undefined)
     return openWithBorrowedBytes(
-      (onread) => new EndpointSocket({ ...options, onread }).connect(options),
+      (onread) => enableKeepAlive(new EndpointSocket({ ...options, onread }).connect(options)),
       received,
     );
   invariant(pool !== undefined, "a pool for a target with TLS can dial it");
@@ -60,12 +56,13 @@ export function openEndpointSocket(
       (onread) => pool.dialer.connect({ ...dial, protocols, options: { ...options, onread } }),
       received,
     );
-    // Node's TLS sockets ignore these two options.
-    return socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
+    // Node's TLS sockets ignore the option `noDelay`.
+    return enableKeepAlive(socket.setNoDelay(true));
   }
   // Create the TCP socket separately from the TLS socket, because `resetSocket` needs the TCP socket.
   const protocols = isOpaque ? [TUNNEL_STATUS_PROTOCOL] : [];
-  const socket = pool.dialer.connect({ ...dial, protocols, options: { socket: connect(options) } });
+  const plain = enableKeepAlive(connect(options));
+  const socket = pool.dialer.connect({ ...dial, protocols, options: { socket: plain } });
   readTunnelBytes(socket, received);
   return socket;
 }

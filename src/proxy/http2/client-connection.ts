@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { InboundCaller } from "../../identity/mesh-identity.ts";
 import type { AdmissionQueues } from "../../shared/listener/admission.ts";
-import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
+import { enableKeepAlive } from "../connections/keep-alive.ts";
 import { readBorrowedBytes } from "../connections/socket-reader.ts";
 import { admitRequestHead, badRequestResponse } from "../http1/admission.ts";
 import { LINGER_SILENCE_MS } from "../http1/client-connection.ts";
@@ -111,7 +111,7 @@ export class Http2ClientConnection
     this.#origin = origin;
     this.#outlines = new ShedRequestCache(this.reader, origin, context.admission.streams);
     // Detects dead clients: calls without a deadline may be silent for hours, and drains wait for them.
-    socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
+    enableKeepAlive(socket);
     readBorrowedBytes(socket, (more) => this.#received(more));
     socket.on("end", () => this.#ended());
     socket.on("drain", () => {

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { admitConnection } from "../../shared/listener/admission.ts";
-import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
+import { enableKeepAlive } from "../connections/keep-alive.ts";
 import { readBorrowedBytes } from "../connections/socket-reader.ts";
 import type { ClientConnectionRelay, RelayContext } from "../relay/relay-context.ts";
 import { GO_AWAY_FRAME, MAX_STREAMS, OPEN_FRAME, RESET_FRAME } from "./frames.ts";
@@ -31,7 +31,7 @@ export class MuxServer extends MuxConnection implements ClientConnectionRelay {
     this.#context = context;
     this.#options = options;
     if (!options.isVerified) this.spareBytes = 0;
-    socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
+    enableKeepAlive(socket);
     readBorrowedBytes(socket, (bytes) => this.read(bytes));
     socket.on("drain", () => this.drained());
     socket.on("end", () => socket.destroy());

@@ -3,7 +3,7 @@ import { isDisconnected } from "../../shared/listener/lost-connection.ts";
 import { errorText } from "../../shared/network/error-text.ts";
 import { endsTlsSession } from "../../telemetry/core/connection-meter.ts";
 import type { ConnectionUser, EndpointConnection } from "../connections/endpoint-connection.ts";
-import { KEEP_ALIVE_DELAY_MS } from "../connections/endpoint-socket.ts";
+import { enableKeepAlive } from "../connections/keep-alive.ts";
 import { resetSocket } from "../connections/reset-socket.ts";
 import { readTunnelBytes } from "../connections/socket-reader.ts";
 import { mustAwaitDrain, writeBorrowedBytes } from "../connections/socket-writer.ts";
@@ -42,7 +42,7 @@ export class ByteRelay implements ConnectionUser {
     this.#ended = ended;
     connection.user = this;
     // Database connections may be silent for hours, so there is no idle timeout.
-    client.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
+    enableKeepAlive(client);
     readTunnelBytes(client, (bytes) => {
       this.meter.sent(bytes);
       this.#hasClientEndedTls = endsTlsSession(bytes);
