@@ -20,6 +20,7 @@ import {
 } from "../../shared/listener/tls-options.ts";
 import { clientSecureContext } from "../../shared/tls/client-context.ts";
 import type { MeshIdentity, Svid } from "../mesh-identity.ts";
+import { BackendSessions } from "./backend-sessions.ts";
 import { ConnectionLifetimes } from "./connection-lifetimes.ts";
 import { ConnectionRenewer } from "./connection-renewer.ts";
 import { RENEWAL_PROTOCOL } from "./renewal-protocol.ts";
@@ -44,11 +45,12 @@ interface MeshContext {
   readonly context: SecureContext;
 }
 
-/** Opens TLS connections to endpoints, and verifies them before `secureConnect`. Sessions are never resumed. */
+/** Opens TLS connections to endpoints, and verifies them before `secureConnect`. Sessions within the mesh are never resumed. */
 export class TlsDialer {
   readonly #identity: MeshIdentity | undefined;
   readonly #lifetimes: ConnectionLifetimes | undefined;
   readonly #renewer: ConnectionRenewer | undefined;
+  readonly #sessions = new BackendSessions();
   /** The cached TLS contexts for mesh connections, by region. Reusing one saves a quarter of a handshake's cost. */
   readonly #meshContexts = new Map<string | undefined, MeshContext>();
 
@@ -63,10 +65,10 @@ export class TlsDialer {
   connect({ tls, address, protocols, options, replace, distrusted }: TlsDialOptions): TLSSocket {
     if (tls.kind === "backend") {
       const name = tls.serverName ?? (address.kind === "unix" ? "localhost" : address.value);
-      return connect({
+      const server = `${name} ${address.value} ${options.port ?? ""}`;
+      return this.#sessions.connect(server, clientSecureContext({ ca: tls.ca }), {
         ...options,
         ...(protocols.length > 0 && { ALPNProtocols: [...protocols] }),
-        secureContext: clientSecureContext({ ca: tls.ca }),
         rejectUnauthorized: true,
         servername: tlsServerNameOptions(name).servername ?? "",
         checkServerIdentity: (_, certificate) => checkServerName(name, certificate),

@@ -17,10 +17,10 @@ async function listen(accept: (socket: Socket) => void): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-async function poolTo(accept: (socket: Socket) => void): Promise<Http1Pool> {
+async function poolTo(accept: (socket: Socket) => void, isExternal = false): Promise<Http1Pool> {
   const port = await listen(accept);
   const address = { kind: "ip", value: "127.0.0.1" } as const;
-  const pool = new Http1Pool({ address, port, protocol: "http1", key: "a" });
+  const pool = new Http1Pool({ address, port, protocol: "http1", key: "a", isExternal });
   onTestFinished(() => pool.destroy());
   return pool;
 }
@@ -70,6 +70,22 @@ test.each([
     pool.sweep();
     pool.sweep();
     expect((await next(pool, isUnrepeatable)) === first).toBe(isReused);
+  },
+);
+
+test.each([
+  [false, 3, true],
+  [false, 4, false],
+  [true, 54, true],
+  [true, 55, false],
+])(
+  "with external=%s and no Keep-Alive header, a connection is reused after %d idle seconds: %s",
+  async (isExternal, seconds, isReused) => {
+    const pool = await poolTo(() => {}, isExternal);
+    const first = await next(pool);
+    pool.release(first);
+    for (let i = 0; i < seconds; i++) pool.sweep();
+    expect((await next(pool)) === first).toBe(isReused);
   },
 );
 

@@ -1,4 +1,4 @@
-import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import { type AttemptTarget, EXTERNAL_IDLE_SECONDS } from "../../shared/core/attempt-target.ts";
 import {
   type ConnectionOwner,
   EndpointConnection,
@@ -151,8 +151,9 @@ export class Http1Pool
     connection.streamSinceMs = undefined;
     connection.idleSweeps = 0;
     connection.hasKnownTimeout = keepAliveSeconds !== undefined;
+    const usualSweeps = this.target.isExternal ? EXTERNAL_IDLE_SECONDS : MAX_IDLE_SWEEPS;
     connection.maxIdleSweeps =
-      Math.min(keepAliveSeconds ?? MAX_IDLE_SWEEPS + 1, MAX_KEEP_ALIVE_SECONDS) - 1;
+      Math.min(keepAliveSeconds ?? usualSweeps + 1, MAX_KEEP_ALIVE_SECONDS) - 1;
     const isKept =
       connection.isReusable && connection.maxIdleSweeps > 0 && this.#distrustSweeps === 0;
     const isLongLived = this.#longLived.size > 0 && this.#longLived.has(connection);

@@ -57,6 +57,7 @@ export function attemptTargetOf(
     protocol,
     key,
     tls,
+    isExternal: endpoint.external !== undefined,
     transportVersion: transport.version,
     portName,
   };

@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { connect as connectHttp2, createSecureServer, type IncomingHttpHeaders } from "node:http2";
+import { createServer as createHttpsServer } from "node:https";
 import { createServer } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { status } from "@grpc/grpc-js";
@@ -61,6 +62,30 @@ test.each([
     expect(seen.map((one) => one[":scheme"])).not.toContain("http");
   },
 );
+
+test("callers resume the TLS session, but not with other trusted CAs or for another name", async () => {
+  const { ca, pair } = certified("DNS:localhost");
+  const resumed: boolean[] = [];
+  const server = createHttpsServer(pair, ({ socket }, response) => {
+    resumed.push((socket as TLSSocket).isSessionReused());
+    response.setHeader("connection", "close").end();
+  });
+  const endpoints = [`https://localhost:${await portOf(server)}`];
+  const mesh = await aMeshWithIdentities();
+  await mesh.apply("ExternalService", { endpoints, ca });
+  const [agent, library] = [await mesh.agent(undefined), await aMesh(mesh.address)];
+  for (let i = 0; i < 2; i++) {
+    await agent.ask();
+    await (await library.fetch("http://orders.weir/")).text();
+  }
+  expect(resumed).toEqual([false, false, true, true]);
+  await mesh.apply("ExternalService", { endpoints, ca: certified("DNS:localhost").ca });
+  expect((await agent.ask()).status).toBe(502);
+  await mesh.apply("ExternalService", { endpoints, ca });
+  await mesh.apply("BackendTls", { serverName: "other.example" });
+  expect((await agent.ask()).status).toBe(502);
+  expect(resumed).toHaveLength(4);
+});
 
 test("a backup serves while the primary's certificate is wrong, and a Route's host takes precedence", async () => {
   const { mesh, seen, host, ca } = await anApi();

@@ -3,7 +3,10 @@ import type { buildConnector as Connector, Pool } from "undici";
 import { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
 import type { AttemptLimits } from "../../../../proxy/exchange.ts";
 import { isSameConnectionTarget } from "../../../../routing/core/same-place.ts";
-import type { AttemptTarget } from "../../../../shared/core/attempt-target.ts";
+import {
+  type AttemptTarget,
+  EXTERNAL_IDLE_SECONDS,
+} from "../../../../shared/core/attempt-target.ts";
 import { joinHostPort } from "../../../../shared/core/host-port.ts";
 import { timePerAddress } from "../../../../shared/listener/dial.ts";
 import { hasHostAddressChanged, lookupHost } from "../../../../shared/network/host-lookup.ts";
@@ -263,7 +266,7 @@ function newPool(
       });
     },
     pipelining: 1,
-    keepAliveTimeout: KEEP_ALIVE_MS,
+    keepAliveTimeout: target.isExternal ? EXTERNAL_IDLE_SECONDS * 1_000 : KEEP_ALIVE_MS,
     keepAliveMaxTimeout: MAX_KEEP_ALIVE_MS,
     maxHeaderSize: MAX_RESPONSE_HEADER_BYTES,
     // Disabled, because `DispatchExchange` has its own header timeout, which includes connecting and queueing.

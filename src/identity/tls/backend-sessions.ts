@@ -1,0 +1,28 @@
+import { type ConnectionOptions, connect, type SecureContext, type TLSSocket } from "node:tls";
+
+/** Source: Node's `https.Agent`, `maxCachedSessions`. */
+const MAX_SESSIONS = 100;
+
+/**
+ * Resumes TLS sessions with servers outside the mesh. A resumed session is not verified again, so it is offered only with the
+ * trusted CAs and the name that it was verified for.
+ */
+export class BackendSessions {
+  readonly #byTrust = new WeakMap<SecureContext, Map<string, Buffer>>();
+
+  /** @param server the name that the options verify, and the address */
+  connect(server: string, secureContext: SecureContext, options: ConnectionOptions): TLSSocket {
+    const sessions = this.#byTrust.get(secureContext) ?? new Map<string, Buffer>();
+    this.#byTrust.set(secureContext, sessions);
+    const socket = connect({ ...options, secureContext, session: sessions.get(server) });
+    // Node emits this event only after the certificate has been verified.
+    socket.on("session", (session: Buffer) => {
+      sessions.delete(server);
+      sessions.set(server, session);
+      const [oldest = ""] = sessions.keys();
+      if (sessions.size > MAX_SESSIONS) sessions.delete(oldest);
+    });
+    // Some servers abort the handshake instead of ignoring a session that they do not know.
+    return socket.on("close", () => socket.authorized || sessions.delete(server));
+  }
+}
