@@ -72,8 +72,9 @@ export interface AttemptListener {
   /**
    * Called on the final response's headers, before anything is relayed. Returning `true` discards the response for a
    * retry, and ends the attempt as `refused`.
+   * @param header returns a header of the response, by its name in lower case
    */
-  dropsResponse?(status: number): boolean;
+  dropsResponse?(status: number, header?: ResponseHeader): boolean;
 
   /** Called before `attemptEnded` if the endpoint's agent rejected the request. `cause` comes from that agent's header. */
   refusedBy?(cause: string): void;
@@ -88,6 +89,8 @@ export interface AttemptListener {
    */
   attemptEnded(end: AttemptEndReason, status: number, detail: string): void;
 }
+
+export type ResponseHeader = (name: "retry-after" | "date") => string | undefined;
 
 /** Why a request got no response from a service; appears in access logs and `x-weir-reason`. */
 export type ReasonFlag =

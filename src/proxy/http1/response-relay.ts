@@ -1,6 +1,6 @@
 import { type HeaderChanges, headerLines } from "../../routing/core/message-changes.ts";
 import { ConnectionMeter, WebSocketMeter } from "../../telemetry/core/connection-meter.ts";
-import type { AttemptListener } from "../exchange.ts";
+import type { AttemptListener, ResponseHeader } from "../exchange.ts";
 import { type BodyFraming, NO_BODY } from "../http1-parser/body-framing.ts";
 import { applyHeaderLineChanges } from "../http1-parser/connection-options.ts";
 import { readHeadText } from "../http1-parser/request-head.ts";
@@ -183,11 +183,12 @@ export class ResponseRelay {
     return this.#body.kind === "length";
   }
 
-  #accepts({ fault, isNotSent, refusedBy, status }: ResponseHead): boolean {
+  #accepts({ fault, isNotSent, refusedBy, status, lines }: ResponseHead): boolean {
     if (refusedBy !== "") this.listener?.refusedBy?.(refusedBy);
     if (fault !== "") this.#refuse(fault);
     else if (isNotSent) this.state = "not-sent";
-    else if (status >= 400 && this.listener?.dropsResponse?.(status)) this.state = "dropped";
+    else if (status >= 400 && this.listener?.dropsResponse?.(status, headerOf(lines)))
+      this.state = "dropped";
     else return true;
     return false;
   }
@@ -313,4 +314,8 @@ function joinedRuns(input: Buffer, runs: readonly number[]): Buffer {
   const parts: Buffer[] = [];
   for (let i = 0; i < runs.length; i += 2) parts.push(input.subarray(runs[i], runs[i + 1]));
   return parts.length === 1 ? (parts[0] ?? input) : Buffer.concat(parts);
+}
+
+function headerOf(lines: string): ResponseHeader {
+  return (name) => new RegExp(`^${name}:(.*)`, "im").exec(lines)?.[1]?.trim();
 }

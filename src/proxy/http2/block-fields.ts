@@ -15,6 +15,10 @@ export function* headerBlockFields(
   while (reader.next()) yield [reader.name.text, reader.value];
 }
 
+export function headerOfBlock(block: Buffer): (name: string) => string | undefined {
+  return (name) => new Map(headerBlockFields(block)).get(name);
+}
+
 /** Returns the size of the decoded headers, as SETTINGS_MAX_HEADER_LIST_SIZE counts it. */
 export function headerListBytes(block: Buffer): number {
   let bytes = 0;

@@ -11,7 +11,7 @@ import {
 import { type AttemptEndReason, isDeadlineOver } from "../core/outcome.ts";
 import type { AttemptLimits, AttemptListener } from "../exchange.ts";
 import { ResponseOrderValidator } from "./answer-order.ts";
-import { applyHeaderBlockChanges, replaceHeaderBlockValue } from "./block-fields.ts";
+import { applyHeaderBlockChanges, headerOfBlock, replaceHeaderBlockValue } from "./block-fields.ts";
 import type { Http2Pool, StreamWaiter } from "./connection-pool.ts";
 import type { Http2EndpointConnection, Http2ResponseReceiver } from "./endpoint-connection.ts";
 import {
@@ -213,10 +213,10 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   }
 
   /** Whether a retry rule discards the response. A head has a gRPC status only if the call failed without a message. */
-  #isDropped({ status, grpcStatus, refusedBy }: ResponseHeaderBlock): boolean {
+  #isDropped({ status, grpcStatus, refusedBy, bytes }: ResponseHeaderBlock): boolean {
     if (refusedBy !== "") this.#listener.refusedBy?.(refusedBy);
     const result = grpcStatus === undefined ? status : httpStatusOfGrpcCode(grpcStatus);
-    return result >= 400 && this.#listener.dropsResponse?.(result) === true;
+    return result >= 400 && this.#listener.dropsResponse?.(result, headerOfBlock(bytes)) === true;
   }
 
   #readReport(block: ResponseHeaderBlock): void {

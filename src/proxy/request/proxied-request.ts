@@ -12,11 +12,18 @@ import {
   type RequestResult,
   SUCCESS_RESULT,
 } from "../../shared/core/request-outcome.ts";
+import { parseRetryAfterMs } from "../../shared/http/retry-after.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { MeteredConnection } from "../../telemetry/core/connection-meter.ts";
 import { type AttemptEndReason, outcomeOfAttempt, outcomeOfHttpStatus } from "../core/outcome.ts";
 import { publicErrorMessage } from "../core/public-request.ts";
-import type { AttemptListener, DirectResponse, Exchange, ReasonFlag } from "../exchange.ts";
+import type {
+  AttemptListener,
+  DirectResponse,
+  Exchange,
+  ReasonFlag,
+  ResponseHeader,
+} from "../exchange.ts";
 import { isRepeatable } from "../health/core/request-kind.ts";
 import { Attempt } from "../selection/attempt.ts";
 import { Selection, type SelectionContext } from "../selection/selection.ts";
@@ -188,8 +195,8 @@ export class ProxiedRequest implements AttemptListener {
     if (this.#attempt !== undefined) this.#attempt.refusedBy = this.#refusal?.cause;
   }
 
-  dropsResponse(status: number): boolean {
-    if (!this.#retriesStatus(status)) return false;
+  dropsResponse(status: number, header?: ResponseHeader): boolean {
+    if (!this.#retriesStatus(status, header)) return false;
     this.#droppedStatus = status;
     return true;
   }
@@ -377,10 +384,16 @@ export class ProxiedRequest implements AttemptListener {
     return selection !== undefined && tryAcquireRetry(this.#situationOf(selection), end, nowMs);
   }
 
-  #retriesStatus(status: number): boolean {
+  #retriesStatus(status: number, header?: ResponseHeader): boolean {
     const isFailedTrial = this.#isRepeatedTrial && outcomeOfHttpStatus(status) === "failure";
     if (!isFailedTrial && this.#handling?.retries?.on?.includes(status) !== true) return false;
-    return this.#retries("responded", this.#context.clock.nowMs());
+    const nowMs = this.#context.clock.nowMs();
+    const delayMs = parseRetryAfterMs({
+      "retry-after": header?.("retry-after") ?? "",
+      date: header?.("date") ?? "",
+    });
+    if (delayMs !== undefined) this.#selection?.delayRepetition(nowMs + delayMs);
+    return this.#retries("responded", nowMs);
   }
 
   #situationOf(selection: Selection<Exchange>): RetrySituation {

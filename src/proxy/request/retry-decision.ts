@@ -30,6 +30,7 @@ export function tryAcquireRetry(
   if (exchange.hasLeft === true) return false;
   if (!isSafeAfter(situation, end) || !exchange.canReplay || nowMs >= deadlineAtMs) return false;
   if (!hasAttempts(situation, end, nowMs)) return false;
+  if (situation.attempt && !selection.mayFollow(situation.attempt.choice, nowMs)) return false;
   // Retries of unprocessed requests add no load, so they cost no budget. Otherwise one dead instance out of three would
   // exhaust the budget.
   if (!NOT_PROCESSED_RESULTS.has(end) && !service.retryBudget.tryWithdraw(nowMs)) {

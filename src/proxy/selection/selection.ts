@@ -96,6 +96,8 @@ export class Selection<Request extends OutboundRequest> {
   /** The endpoint that the next attempt uses without a pick: that of the client's session, or the only one of any use. */
   #home: EndpointLoad | undefined;
   #wasRefused = false;
+  /** No endpoint gets the request a second time before this time, because a response had a `Retry-After` header. */
+  #repeatAtMs = Number.NEGATIVE_INFINITY;
   #access: ReturnType<ExternalAccess["admit"]> | undefined;
 
   constructor(
@@ -181,6 +183,8 @@ export class Selection<Request extends OutboundRequest> {
     if (isDispensable && isReplacedByStandby(local, choice.load)) return "fail";
     const pauseMs = pauses?.waitMs(choice.load, this.#startedAtMs, this.#deadlineAtMs, nowMs) ?? 0;
     if (pauseMs > 0) return this.#wait(pauseMs);
+    if (nowMs < this.#repeatAtMs && this.failures.tried.includes(choice.load))
+      return this.#wait(Math.min(this.#repeatAtMs, this.#deadlineAtMs) - nowMs);
     this.#bindSession(choice);
     return choice;
   }
@@ -221,8 +225,24 @@ export class Selection<Request extends OutboundRequest> {
   setBack(load: EndpointLoad, setback: Setback, nowMs: number): void {
     // With ejection turned off, not even a single request leaves its priority because of an observation.
     const counted = this.service.health.isEnabled ? setback : "busy";
-    this.failures = withSetback(this.failures, load, counted, this.retryAttempts === 1);
+    const isFinal = this.service.health.isEnabled && this.#repeatAtMs >= this.#deadlineAtMs;
+    this.failures =
+      isFinal && counted !== "down"
+        ? withSetback(this.failures, load, "failed", true)
+        : withSetback(this.failures, load, counted, this.retryAttempts === 1);
     if (counted === "down") this.groups?.countUnreached(nowMs);
+  }
+
+  /** Obeys a `Retry-After` header. It binds only the endpoints that have had the request, so others may get it at once. */
+  delayRepetition(untilMs: number): void {
+    this.#repeatAtMs = Math.max(this.#repeatAtMs, untilMs);
+  }
+
+  /** Whether `Retry-After` leaves room for another attempt after this one. */
+  mayFollow({ service, load }: Choice, nowMs: number): boolean {
+    if (this.#repeatAtMs < this.#deadlineAtMs) return true;
+    const hasGroup = this.groups?.hasWorkingGroup(service, nowMs) === true;
+    return this.hasUntried(nowMs, [...this.failures.tried, load], hasGroup);
   }
 
   /** Records that an endpoint refused the request's stream. @returns whether that has happened to the request before */
@@ -233,7 +253,7 @@ export class Selection<Request extends OutboundRequest> {
   }
 
   /** Whether another attempt would find a usable endpoint that it has not tried, in any backend or group. */
-  hasUntried(nowMs: number, tried = this.failures.tried): boolean {
+  hasUntried(nowMs: number, tried = this.failures.tried, hasGroup?: boolean): boolean {
     const { service, routing, failures } = this;
     if (this.isPinned) return false;
     const balancer = service.choiceOf(this.subset);
@@ -242,7 +262,7 @@ export class Selection<Request extends OutboundRequest> {
     if (!service.health.isEnabled) return balancer.candidates.some(isUntried);
     return (
       balancer.usable.some(isUntried) ||
-      this.groups?.canRetry(nowMs) === true ||
+      (hasGroup ?? this.groups?.canRetry(nowMs)) === true ||
       routing?.hasAlternative(failures, nowMs) === true
     );
   }

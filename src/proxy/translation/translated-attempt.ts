@@ -90,7 +90,7 @@ export class TranslatedAttempt implements StreamAttempt, Http1ExchangeClient {
       responseBegan: () => listener.responseBegan(),
       headReceived: () => listener.headReceived?.(),
       refusedBy: (cause) => listener.refusedBy?.(cause),
-      dropsResponse: (status) => listener.dropsResponse?.(status) === true,
+      dropsResponse: (status, header) => listener.dropsResponse?.(status, header) === true,
       connectTimedOut: () => listener.connectTimedOut?.(),
       mustLeaveQueue: () => listener.mustLeaveQueue?.() === true,
       keepsWaiting: () => listener.keepsWaiting?.() !== false,

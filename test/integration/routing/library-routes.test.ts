@@ -52,6 +52,8 @@ describe.each(["http1", "http2"] as const)("fetch to %s instances", (protocol) =
     mesh.statuses = [503, 503];
     expect(await (await ask("/retried", { method: "POST", body: "one" })).text()).toBe("v1");
     expect(mesh.seen.map(({ body }) => body)).toEqual(["one", "one", "one"]);
+    [mesh.statuses, mesh.headers] = [[503], { "retry-after": "3600" }];
+    expect((await ask("/retried")).status).toBe(503);
 
     expect(await (await ask("/copied", { method: "POST", body: "two" })).text()).toBe("v1");
     await waitUntil(() =>

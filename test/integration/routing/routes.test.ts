@@ -83,6 +83,26 @@ describe.each(WAYS)("%s to %s instances", (client, protocol) => {
     expect((await ask("/")).status).toBe(500);
   });
 
+  test("a retry waits for Retry-After, unless another instance is left or the timeout is too short [full]", async () => {
+    const { mesh, ask } = await aMeshFor(client, protocol);
+    const retries = { attempts: 2, on: [429] };
+    const alone = { matches: [{ path: { prefix: "/alone" } }], backends: [v("v1")], retries };
+    await mesh.route({ rules: [alone, { retries }] });
+    mesh.headers = { "Retry-After": "3600" };
+    mesh.statuses = [429];
+    expect((await ask("/")).status).toBe(200);
+    mesh.statuses = [429, 429];
+    expect(await ask("/")).toMatchObject({ status: 429, headers: { "retry-after": "3600" } });
+    mesh.statuses = [429];
+    expect((await ask("/alone")).status).toBe(429);
+    expect(mesh.seen).toHaveLength(5);
+    mesh.headers = { "Retry-After": "1" };
+    mesh.statuses = [429];
+    const beganAtMs = performance.now();
+    expect((await ask("/alone")).status).toBe(200);
+    expect(performance.now() - beganAtMs).toBeGreaterThan(990);
+  });
+
   test("a mirror receives a copy marked with x-weir-shadow, and does not delay the client [full]", async () => {
     const { mesh, ask, metrics } = await aMeshFor(client, protocol);
     await mesh.route({ rules: [{ backends: [v("v1")], mirror: { subset: { version: "v2" } } }] });

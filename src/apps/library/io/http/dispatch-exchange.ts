@@ -329,7 +329,10 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       return;
     }
     if (status >= 400) this.#listener.refusedBy?.(String(headers[REFUSED_BY_HEADER] ?? ""));
-    if (status >= 400 && this.#listener.dropsResponse?.(status)) {
+    if (
+      status >= 400 &&
+      this.#listener.dropsResponse?.(status, (name) => headers[name]?.toString())
+    ) {
       this.#drop(inner);
       return;
     }
