@@ -18,10 +18,11 @@ export function whyTrustNotConverged(
   const members = [...mesh.members.keys()].filter(
     (one) => !isRevoked(one) && (!changes.mayHaveLostRoot || hasRoot(one)),
   );
+  const tokens = changes.validTokens(authority.roots.at(-1)?.pin);
   for (const replica of running) {
     const { name } = replica.process;
     if (replica.ca?.problem) return `${name} says: ${replica.ca.problem}`;
-    const refused = changes.validTokens.find((token) => !token.isAcceptedBy(replica));
+    const refused = tokens.find((token) => !token.isAcceptedBy(replica));
     if (refused) return `${name} refuses the valid ${refused.name}`;
     const why = members.map((member) => whyTrustDiffers(member, replica)).find(Boolean);
     if (why) return why;

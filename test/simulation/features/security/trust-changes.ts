@@ -35,6 +35,8 @@ interface CreatedToken {
   readonly token: SimToken;
   /** JetStream's `replacedCount` when the token was created. */
   readonly replacedCount: number;
+  /** The newest root of the replica that created the token. */
+  readonly rootPin: string | undefined;
   joinCount: number;
 }
 
@@ -56,10 +58,14 @@ export class TrustOperatorActions {
     return this.#rotatedAtCount !== undefined && !this.#isKept(this.#rotatedAtCount);
   }
 
-  /** The tokens that must still be valid: no step invalidated them, and no JetStream restore can have lost them. */
-  get validTokens(): SimToken[] {
+  /**
+   * The tokens that must still be valid: no step invalidated them, and no JetStream restore can have lost them. After a restore
+   * has undone a rotation, whatever the replaced root signs must not count, because that root may have been stolen.
+   */
+  validTokens(newestRootPin: string | undefined): SimToken[] {
     return this.#made
       .filter(({ replacedCount }) => this.#isKept(replacedCount))
+      .filter(({ rootPin }) => !this.mayHaveLostRoot || rootPin === newestRootPin)
       .flatMap(({ token }) => (this.#mesh.laws.isAsked(token) ? [] : token));
   }
 
@@ -73,7 +79,7 @@ export class TrustOperatorActions {
     const [name, isBearer] = [world.newId("t"), what % 2 === 0];
     const ttlMs = what % 6 === 0 ? SHORT_TTL_MS : 30 * DAY_MS;
     const params = { role: "service", names: ["default/web"], isBearer, uses: 0, ttlMs };
-    this.#at(who, `makes token ${name}`, async (administration) => {
+    this.#at(who, `makes token ${name}`, async (administration, replica) => {
       const { text, token } = await administration.createToken(
         params,
         world.addresses,
@@ -81,7 +87,8 @@ export class TrustOperatorActions {
       );
       const made = aSimToken(name, token.id, text, isBearer);
       const isLasting = ttlMs > SHORT_TTL_MS && token.expiresAtMs > WALL_START_MS + DAY_MS;
-      if (isLasting) this.#made.push({ token: made, replacedCount, joinCount: 0 });
+      const rootPin = replica.ca?.shared.current.authority.roots.at(-1)?.pin;
+      if (isLasting) this.#made.push({ token: made, replacedCount, rootPin, joinCount: 0 });
       // The token expires during the run: it is short-lived, or a replica whose clock is behind created it.
       else this.#mesh.laws.expires(made, token.expiresAtMs);
     });
