@@ -1,13 +1,14 @@
 import { placesOf } from "./layout.ts";
 import {
   type Allowance,
+  isHarmless,
   LEAVE,
   mayStay,
   type Records,
   returnDeadlineMs,
   TRIALS,
 } from "./oracle.ts";
-import { hasBackup, isFailure, isTcp, type Scenario } from "./scenario.ts";
+import { hasBackup, isFailure, isPartialFailure, isTcp, type Scenario } from "./scenario.ts";
 
 /**
  * Returns what the scenario may cost, or `undefined` if it is not in the class. It never sees the run that is judged, so a
@@ -17,6 +18,12 @@ type AmbiguousClass = (scenario: Scenario, baseline: Records) => Partial<Allowan
 
 /** Fewer failures, or failures within a shorter time, are a burst. */
 const EVIDENCE = { failures: 3, spanMs: 1_000 };
+
+/** So many failures, with this share of the requests, also occur when half of the queries fail. */
+const DENSE = { failures: 9, share: 0.5 };
+
+/** With this many samples, the shares 0.3 and 0.5 are five standard errors apart. */
+const DISTINGUISHING_QUERIES = 150;
 
 /** The part of the deadline for leaving that an agent may reserve for noticing a failure, and for acting on it. */
 const RESERVED_SHARE = 0.2;
@@ -44,6 +51,84 @@ export const AMBIGUOUS_CLASSES: Readonly<Record<string, AmbiguousClass>> = {
     );
     if (!Number.isFinite(sinceMs)) return undefined;
     return costOfMove(scenario, between(baseline, sinceMs, returnDeadlineMs(scenario, baseline)));
+  },
+  /** Looks like a database that fails many of the queries. */
+  anonymous_broken_customer: (scenario, baseline) => {
+    const { condition, isAnonymous, fromMs } = scenario;
+    if (condition !== "broken-customer" || !isAnonymous || isTcp(scenario)) return undefined;
+    if (!hasBackup(scenario) || !hasDenseFailures(baseline)) return undefined;
+    return costOfMove(scenario, between(baseline, fromMs, returnDeadlineMs(scenario, baseline)));
+  },
+  /** Looks like a connection with a long query, or with errors that its client has caused. */
+  tcp_open_connections: (scenario, baseline) => {
+    const { traffic, fromMs, untilMs } = scenario;
+    const opened = baseline.filter(({ trip, arrival }) => trip.beganAtMs === arrival.atMs);
+    // The first new connections without a reply look the same.
+    const knownAtMs = between(opened, fromMs, untilMs)[LEAVE.exchanges]?.arrival.atMs ?? untilMs;
+    const lost = baseline.filter(
+      ({ arrival, trip: { beganAtMs }, result }) =>
+        result !== "ok" &&
+        (beganAtMs < knownAtMs || (arrival.atMs >= untilMs && mayStay(scenario, beganAtMs))),
+    );
+    const applies = traffic === "tcp-pool" && hasBackup(scenario) && lost.length > 0;
+    return applies ? { regretted: lost.length } : undefined;
+  },
+  /** Looks like a pool of idle subscribers, which return only if the agent keeps closing one of their connections. */
+  tcp_rare_pool: (scenario, baseline) => {
+    const { traffic, gapMs, condition, fromMs, untilMs } = scenario;
+    if (traffic !== "tcp-pool" || gapMs < TRIALS.everyMs / 3) return undefined;
+    if (!hasBackup(scenario) || !isFailure(condition)) return undefined;
+    return { missed: between(baseline, fromMs, untilMs).length / 2 };
+  },
+  /** The first failures look like a burst, and a rare caller has few other requests. */
+  few_requests: (scenario, baseline) => {
+    const { length } = between(baseline, scenario.fromMs, scenario.untilMs);
+    const applies = hasBackup(scenario) && !isHarmless(scenario) && length < 10 * LEAVE.exchanges;
+    return applies ? { regretted: LEAVE.exchanges } : undefined;
+  },
+  /** A session with a single operation, which has never worked, looks the same at a broken instance and at a broken page. */
+  session_of_one_page: ({ condition, fromMs, side, balancing }, baseline) =>
+    isFailure(condition) && fromMs === 0 && side === "polls" && balancing.includes("session")
+      ? {
+          missed: baseline.filter(({ arrival, result }) => arrival.isSide && result !== "ok")
+            .length,
+        }
+      : undefined,
+  /** Until they time out, hung requests beside working ones look like long polls. */
+  open_requests: ({ condition, side, fromMs }, baseline) => {
+    if (condition !== "database-hangs" || side === "none") return undefined;
+    const first = baseline.find(({ arrival, result }) => arrival.atMs >= fromMs && result !== "ok");
+    return { regretted: between(baseline, fromMs, first?.endedAtMs ?? fromMs).length };
+  },
+  /** The first hung requests of a closed loop look like occasional slow ones. */
+  few_hung_requests: (scenario, baseline) => {
+    const { isClosedLoop, paths, fromMs, untilMs } = scenario;
+    if (!isClosedLoop || !hasBackup(scenario)) return undefined;
+    const hung = baseline.filter(({ result }) => result !== "ok" && result !== "blocked");
+    // Writes that the backup rejects go on waiting at the primaries, as they must in a long pause.
+    if (losesWrites(scenario)) return { regretted: between(baseline, fromMs, untilMs).length / 4 };
+    const dueAtMs = hung[2 * paths + EVIDENCE.failures]?.arrival.atMs ?? untilMs;
+    return { regretted: between(baseline, fromMs, dueAtMs).length };
+  },
+  /** At first, the failure of half of the queries looks like that of 30 %, which is one of the harmless conditions. */
+  few_queries: ({ condition, fromMs, untilMs }, baseline) => {
+    if (condition !== "half-the-queries-fail") return undefined;
+    const queries = between(baseline, fromMs, untilMs).filter(({ arrival }) => !arrival.isSide);
+    const first = queries.slice(0, DISTINGUISHING_QUERIES);
+    return { regretted: first.filter(({ result }) => result !== "ok").length };
+  },
+  /** A backup that rejects writes looks like one that accepts them, until it gets one that the primary might have served. */
+  untested_backup: ({ condition, readOnlyStatus, paths, fromMs, untilMs }) =>
+    condition.endsWith("queries-fail") && readOnlyStatus !== 0
+      ? { failed: (paths * Math.ceil((untilMs - fromMs) / TRIALS.everyMs)) / 2 }
+      : undefined,
+  /** Looks like a page that has always been broken at the primaries, and must not take the other writes to the backup. */
+  never_worked: ({ condition, fromMs, side, traffic }, baseline) => {
+    if (!isPartialFailure(condition) || fromMs > 0) return undefined;
+    if (side === "none" && condition !== "disk-full") return undefined;
+    const lost = baseline.filter(({ result }) => result !== "ok");
+    const canRepeat = traffic === "http" && condition !== "database-hangs";
+    return { regretted: lost.filter(({ arrival }) => arrival.isWrite || !canRepeat).length };
   },
   never_answered: (scenario, baseline) => {
     const { condition, isNoticed, patienceMs } = scenario;
@@ -90,11 +175,13 @@ function costOfMove({ readOnlyStatus }: Scenario, moved: Records): Partial<Allow
 /** An agent that cannot see a failure may lose the requests that the baseline loses after the deadline. */
 function costOfStaying({ fromMs, untilMs }: Scenario, baseline: Records): Partial<Allowance> {
   const late = between(baseline, fromMs + LEAVE.withinMs, untilMs);
-  return { missed: late.filter(({ result }) => result !== "ok").length };
+  const early = between(baseline, fromMs, fromMs + LEAVE.withinMs);
+  return { missed: late.filter(({ result }) => result !== "ok").length, regretted: early.length };
 }
 
-function failsFromStart({ fromMs, affected, primaries }: Scenario): boolean {
-  return fromMs === 0 && affected === primaries;
+/** Under a hashing policy, all clients may belong to the affected instances. */
+function failsFromStart({ fromMs, affected, primaries, balancing }: Scenario): boolean {
+  return fromMs === 0 && (affected === primaries || balancing.startsWith("source_hash"));
 }
 
 /** Whether writes have nowhere to go while the condition lasts. */
@@ -105,7 +192,7 @@ function losesWrites({ readOnlyStatus, writeShare, affected, primaries }: Scenar
 /** A hang or a network outage that ends is a long pause for the writes that are still waiting, and that the backup would have rejected. */
 function waitsOutHang(scenario: Scenario): boolean {
   const { condition, patienceMs } = scenario;
-  const isSilent = condition === "hangs" || condition === "dead-machine";
+  const isSilent = ["hangs", "database-hangs", "dead-machine"].includes(condition);
   return isSilent && losesWrites(scenario) && patienceMs > LASTING_MS;
 }
 
@@ -124,6 +211,18 @@ function oddRequestsLookUsual(scenario: Scenario): boolean {
       (condition === "wrong-protocol" && isAnonymous)
     );
   return condition === "background-errors" || (condition === "broken-customer" && isAnonymous);
+}
+
+/** Whether the failures are at some time the greater part of their operations' requests. */
+function hasDenseFailures(records: Records): boolean {
+  const failed = records.filter(({ result }) => result !== "ok").map(({ arrival }) => arrival);
+  return failed.slice(DENSE.failures - 1).some((last, i) => {
+    const some = failed.slice(i, i + DENSE.failures);
+    const alike = between(records, some[0]?.atMs ?? 0, last.atMs).filter(({ arrival }) =>
+      some.some((one) => one.resource === arrival.resource && one.isWrite === arrival.isWrite),
+    );
+    return DENSE.failures >= DENSE.share * alike.length;
+  });
 }
 
 /** Returns when an instance first got nothing but odd requests for so long that a real failure would look the same, or infinity. */

@@ -14,9 +14,23 @@ export interface Arrival {
   readonly takesMs: number;
   /** Whether the scenario's harmless condition makes this particular request fail or wait. */
   readonly isOdd: boolean;
+  /** Whether the request needs no database. */
+  readonly isSide: boolean;
+  /** Whether the client has no credentials, so that a working instance rejects the request. */
+  readonly isStranger: boolean;
+  /** A number from 0 to 1. If a share of the queries fails, those with the lowest numbers do. */
+  readonly luck: number;
 }
 
 const RESOURCES = ["orders", "carts", "users"];
+
+/** In a closed loop, a customer overlaps only requests that are quicker than this. */
+const OVERLAP_MS = 20;
+
+/** Whether the request is lost, given that its customer's previous request is still open. */
+export function isBlocked(scenario: Scenario, arrival: Arrival, openSinceMs: number): boolean {
+  return scenario.isClosedLoop && !arrival.isSide && arrival.atMs - openSinceMs > OVERLAP_MS;
+}
 
 export function drawArrivals(scenario: Scenario): Arrival[] {
   const randomOf = randomStreams(scenario.seed);
@@ -33,7 +47,27 @@ export function drawArrivals(scenario: Scenario): Arrival[] {
     arrivals.push(fails && atMs >= fromMs && atMs < untilMs ? { ...usual, isOdd: true } : usual);
     atMs += isSteady ? gapMs : -Math.log(1 - pace()) * gapMs;
   }
-  return arrivals.concat(drawBursts(scenario, randomOf("bursts"))).sort((a, b) => a.atMs - b.atMs);
+  return arrivals
+    .concat(drawBursts(scenario, randomOf("bursts")), drawSide(scenario, randomOf("side")))
+    .sort((a, b) => a.atMs - b.atMs);
+}
+
+function drawSide(scenario: Scenario, random: Random): Arrival[] {
+  const { side, holdsIdle, gapMs, endMs, customers } = scenario;
+  const outsider = { customer: customers + 1, isSide: true };
+  if (holdsIdle) return [{ ...drawUsual(scenario, random, 0), ...outsider }];
+  if (side === "none") return [];
+  const [periodMs, changes] = (
+    {
+      polls: [Math.max(2_000, gapMs / 2), { ...outsider, resource: "health", isWrite: false }],
+      files: [2 * gapMs, { isSide: true, resource: "files", isWrite: false }],
+      strangers: [4 * gapMs, { ...outsider, isStranger: true }],
+    } as const
+  )[side];
+  return Array.from({ length: Math.floor(endMs / periodMs) }, (_, i) => ({
+    ...drawUsual(scenario, random, (i + (side === "polls" ? 0.5 : random())) * periodMs),
+    ...changes,
+  }));
 }
 
 function drawUsual(scenario: Scenario, random: Random, atMs: number): Arrival {
@@ -46,6 +80,9 @@ function drawUsual(scenario: Scenario, random: Random, atMs: number): Arrival {
     patienceMs: scenario.patienceMs,
     takesMs: 2 + random() * 10,
     isOdd: false,
+    isSide: false,
+    isStranger: false,
+    luck: random(),
   };
 }
 

@@ -30,6 +30,23 @@ export function describeViolations(verdicts: readonly ChoiceVerdict[]): string[]
   });
 }
 
+export function describeRegrets(verdicts: readonly ChoiceVerdict[]): string[] {
+  const regrets = verdicts.flatMap(({ seed, regret }) => (regret ? { seed, ...regret } : []));
+  return groupBy(regrets, ({ seed }) => drawScenario(seed).condition)
+    .map(([condition, group]) => {
+      const own = meanOf(group.map((one) => one.own));
+      const ofStaying = meanOf(group.map((one) => one.ofStaying));
+      return `regret of ${condition}: ${own}, and ${ofStaying} by staying (${group.length} scenarios)`;
+    })
+    .sort();
+}
+
+/** Rounds to three decimal places. */
+export function meanOf(values: readonly number[]): number {
+  const sum = values.reduce((total, value) => total + value, 0);
+  return Math.round((1_000 * sum) / Math.max(1, values.length)) / 1_000;
+}
+
 export function describeSeed({ verdict, run, baseline }: JudgedSeed): string[] {
   const scenario = drawScenario(verdict.seed);
   const events: Line[] = [
@@ -44,7 +61,7 @@ export function describeSeed({ verdict, run, baseline }: JudgedSeed): string[] {
     Object.entries(scenario)
       .map(([name, value]) => `${name}=${value}`)
       .join(" "),
-    "Requests by second of arrival. * marks odd requests, and + new pooled connections. Similar seconds are omitted.",
+    "Requests by second of arrival. * marks odd requests, ~ those that need no database, and + new pooled connections. Similar seconds are omitted.",
     ...events
       .sort((a, b) => a.atMs - b.atMs)
       .map(({ atMs, text }) => `${(atMs / 1_000).toFixed(1).padStart(7)} ${text}`),
@@ -80,7 +97,9 @@ function describeSeconds(
 function describeRequest({ arrival, trip, result }: RequestRecord, isPooled: boolean): string {
   const way = trip.places.filter((place, i) => place !== trip.places[i - 1]).map(({ id }) => id);
   const marks =
-    (arrival.isOdd ? "*" : "") + (isPooled && trip.beganAtMs === arrival.atMs ? "+" : "");
+    (arrival.isOdd ? "*" : "") +
+    (arrival.isSide ? "~" : "") +
+    (isPooled && trip.beganAtMs === arrival.atMs ? "+" : "");
   const outcome = result === "ok" ? "ok" : `${arrival.isWrite ? "write" : "read"}:${result}`;
   return `${marks}${way.join(">") || "nowhere"} ${outcome}`;
 }

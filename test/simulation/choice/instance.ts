@@ -9,12 +9,21 @@ export interface Reaction {
   readonly status: number;
 }
 
+type Timeline = Pick<SimTimeline, "nowMs" | "after">;
+
 export const REFUSED = "connect ECONNREFUSED (ECONNREFUSED)";
 
 const SYN_RETRY_MS = 1_000;
 
 /** How long the real pools keep an unused connection. */
 const MAX_IDLE_MS = { http: 4_000, grpc: 60_000 };
+
+/** The share of the queries that fail with an error. */
+const FAILING_SHARE: Partial<Record<Condition, number>> = {
+  "database-dead": 1,
+  "most-queries-fail": 0.9,
+  "half-the-queries-fail": 0.5,
+};
 
 const FREEZES = new Set<Condition | undefined>(["pause", "full-backlog", "hangs", "dead-machine"]);
 
@@ -28,9 +37,9 @@ export class ModelInstance {
   /** When each reusable HTTP connection was last used. */
   #idleSinceMs: number[] = [];
   readonly #scenario: Scenario;
-  readonly #timeline: SimTimeline;
+  readonly #timeline: Timeline;
 
-  constructor(place: Place, scenario: Scenario, timeline: SimTimeline) {
+  constructor(place: Place, scenario: Scenario, timeline: Timeline) {
     this.place = place;
     this.#scenario = scenario;
     this.#timeline = timeline;
@@ -57,12 +66,15 @@ export class ModelInstance {
     return this.#timeline.after(takesMs, () => done(this.#condition === "refuses" ? REFUSED : ""));
   }
 
-  react({ isOdd, isWrite, takesMs }: Arrival): Reaction {
+  react({ isOdd, isWrite, takesMs, isSide, isStranger, luck }: Arrival): Reaction {
     const condition = this.#condition;
     const { readOnlyStatus, condition: oddity } = this.#scenario;
     const isSlowKind = oddity === "slow-reports" || oddity === "long-polls";
-    const afterMs =
-      this.frozenForMs + (isOdd && isSlowKind && !this.place.isAffected ? 10 : takesMs);
+    const blockedMs =
+      condition === "database-hangs" && !isSide
+        ? this.#scenario.untilMs - this.#timeline.nowMs
+        : this.frozenForMs;
+    const afterMs = blockedMs + (isOdd && isSlowKind && !this.place.isAffected ? 10 : takesMs);
     const breaks =
       condition === "resets" || condition === "refuses" || condition === "dead-machine";
     if (breaks || (isOdd && oddity === "wrong-protocol"))
@@ -70,6 +82,10 @@ export class ModelInstance {
     const isBroken = isOdd && !isSlowKind && this.place.isAffected;
     if (isBroken || condition === "errors" || condition === "error-burst")
       return { afterMs, result: "error", status: oddity === "dependency-down" ? 503 : 500 };
+    if (isStranger) return { afterMs, result: "ok", status: 401 };
+    const failingShare =
+      condition === "disk-full" ? Number(isWrite) : FAILING_SHARE[condition ?? "errors"];
+    if (!isSide && luck < (failingShare ?? 0)) return { afterMs, result: "error", status: 500 };
     if (isWrite && readOnlyStatus !== 0 && this.place.role === "backup")
       return { afterMs, result: "read-only", status: readOnlyStatus };
     return { afterMs, result: "ok", status: 200 };

@@ -5,16 +5,20 @@ import {
   type Allowance,
   type Findings,
   findViolations,
+  isHarmless,
   NO_ALLOWANCE,
   VIOLATIONS,
 } from "./oracle.ts";
 import { PLANTED_CHOICE_FAULTS } from "./planted.ts";
+import { type Regret, regretOf } from "./regret.ts";
 import { type ChoiceRun, runScenario } from "./run.ts";
 import { drawScenario, type Scenario } from "./scenario.ts";
 
 export interface ChoiceVerdict {
   readonly seed: number;
   readonly findings: Findings;
+  /** Set for a real failure of all primaries beside a backup. */
+  readonly regret: Regret | undefined;
   readonly ambiguousClasses: readonly string[];
   /** The finding that does not count, because it is within the allowance of an ambiguous scenario. */
   readonly excused: string | undefined;
@@ -54,6 +58,7 @@ export function verdictOn(scenario: Scenario, run: ChoiceRun, baseline: ChoiceRu
     failed: most("failed"),
     displaced: most("displaced"),
     missed: most("missed"),
+    regretted: most("regretted"),
   };
   const findings = findViolations(scenario, run, baseline, allowance);
   const strict =
@@ -64,6 +69,7 @@ export function verdictOn(scenario: Scenario, run: ChoiceRun, baseline: ChoiceRu
   return {
     seed: scenario.seed,
     findings,
+    regret: isHarmless(scenario) ? undefined : regretOf(scenario, run.records),
     ambiguousClasses: classes.map(({ name }) => name),
     excused,
   };

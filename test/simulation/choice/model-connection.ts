@@ -44,6 +44,7 @@ export class ModelConnection implements Exchange {
   readonly #waiting = new Map<RequestRecord, () => void>();
   #listener: AttemptListener | undefined;
   #instance: ModelInstance | undefined;
+  #maySend = false;
   #cancelConnect: (() => void) | undefined;
 
   constructor(world: ChoiceWorld, { atMs, customer }: Arrival, isPooled: boolean) {
@@ -68,7 +69,7 @@ export class ModelConnection implements Exchange {
       record,
       this.#world.timeline.after(arrival.patienceMs, () => this.#giveUp()),
     );
-    if (this.#instance !== undefined) this.#ask(this.#instance, record);
+    if (this.#instance !== undefined && this.#maySend) this.#ask(this.#instance, record);
     return record;
   }
 
@@ -93,7 +94,8 @@ export class ModelConnection implements Exchange {
       listener.responseBegan();
       this.#meter.onReply = () => this.#listener?.replied?.();
       listener.connectionOpened?.(this.#meter);
-      for (const record of this.#waiting.keys()) this.#ask(instance, record);
+      if (this.#world.scenario.awaitsGreeting) this.#awaitGreeting(instance);
+      else this.#sendWaiting(instance);
       // The client's socket was paused until now, so an earlier half-close arrives after its data.
       if (!this.isUsable) this.#halfClose();
     });
@@ -122,6 +124,19 @@ export class ModelConnection implements Exchange {
   }
   limitBody(): boolean {
     return false;
+  }
+
+  #awaitGreeting(instance: ModelInstance): void {
+    this.#world.timeline.after(instance.frozenForMs + 1, () => {
+      if (this.#instance === undefined) return;
+      this.#meter.received(MESSAGE);
+      if (this.isUsable) this.#sendWaiting(instance);
+    });
+  }
+
+  #sendWaiting(instance: ModelInstance): void {
+    this.#maySend = true;
+    for (const record of this.#waiting.keys()) this.#ask(instance, record);
   }
 
   #ask(instance: ModelInstance, record: RequestRecord): void {

@@ -162,7 +162,7 @@ export class ModelRequest implements Exchange {
     if (this.traffic === "grpc") {
       this.canReplay = false;
       // A failed call consists of trailers alone.
-      if (result === "ok") this.#listener?.responseBegan();
+      if (status === 200) this.#listener?.responseBegan();
     }
     if (!this.seemsAbandoned) {
       instance.release();

@@ -1,9 +1,10 @@
 import { placesOf } from "./layout.ts";
+import { regretOf } from "./regret.ts";
 import { isAtBackup, type RequestRecord, type Trip } from "./request-record.ts";
 import { type ChoiceRun, HEALTH_CHECK } from "./run.ts";
-import { hasBackup, isFailure, type Scenario } from "./scenario.ts";
+import { hasBackup, isFailure, isPartialFailure, type Scenario } from "./scenario.ts";
 
-export const VIOLATIONS = ["forbidden", "harmed", "stuck", "missed"] as const;
+export const VIOLATIONS = ["forbidden", "harmed", "stuck", "missed", "left_failing"] as const;
 
 export type Violation = (typeof VIOLATIONS)[number];
 
@@ -20,9 +21,11 @@ export interface Allowance {
   readonly displaced: number;
   /** Failures after the deadline for leaving a failed instance. */
   readonly missed: number;
+  /** Further lost requests that count only towards the regret. */
+  readonly regretted: number;
 }
 
-export const NO_ALLOWANCE: Allowance = { failed: 0, displaced: 0, missed: 0 };
+export const NO_ALLOWANCE: Allowance = { failed: 0, displaced: 0, missed: 0, regretted: 0 };
 
 /** Harm must exceed both this number of requests and this share of all requests. */
 const HARM = { requests: 2, share: 0.01 };
@@ -32,6 +35,9 @@ export const LEAVE = { withinMs: 10_000, exchanges: 8 };
 
 /** The share of the later requests that may still fail, apart from trials. */
 const MAX_MISSED_SHARE = 0.05;
+
+/** With more regret than this, a failure counts as left alone. */
+const MAX_REGRET = 0.4;
 
 /** A way back needs trials, which fail while the failure lasts. Each failing instance may get this many. */
 export const TRIALS = { first: 1, everyMs: 30_000, maxShare: 0.25 };
@@ -60,7 +66,23 @@ export function findViolations(
     harmed: findHarm(scenario, run.records, baseline.records, allowance),
     stuck: findStuck(scenario, run.records, baseline.records),
     missed: findMiss(scenario, run.records, allowance),
+    left_failing: findRegret(scenario, run.records, allowance),
   };
+}
+
+function findRegret(
+  scenario: Scenario,
+  records: Records,
+  { failed, missed, regretted }: Allowance,
+): string | undefined {
+  const regret = isHarmless(scenario) ? undefined : regretOf(scenario, records);
+  if (regret === undefined || regret.ofStaying === 0) return undefined;
+  if (regret.own - (failed + missed + regretted) / regret.requests <= MAX_REGRET) return undefined;
+  return `the regret is ${regret.own.toFixed(2)}, and that of staying ${regret.ofStaying.toFixed(2)}`;
+}
+
+export function isHarmless({ condition }: Scenario): boolean {
+  return !isFailure(condition) && !isPartialFailure(condition);
 }
 
 /** A move must appear in the log, and must not happen with ejection turned off. A single request's retry is no move. */
@@ -87,9 +109,11 @@ function findHarm(
   allowance: Allowance,
 ): string | undefined {
   const allowed = Math.max(HARM.requests, HARM.share * records.length);
-  const isHarmless = !isFailure(scenario.condition);
   const isDisplaced = (record: RequestRecord): boolean =>
-    isHarmless && !record.arrival.isOdd && isAtBackup(record);
+    isHarmless(scenario) &&
+    !record.arrival.isOdd &&
+    !record.arrival.isStranger &&
+    isAtBackup(record);
   const failed = records.filter(({ result }) => result !== "ok").length;
   // A wrong move in the baseline is no excuse for the same move.
   const expected = baseline.filter((one) => one.result !== "ok" && !isDisplaced(one)).length;
@@ -102,8 +126,13 @@ function findHarm(
 }
 
 /** Returns the time from which all requests must be back at the primaries. */
-export function returnDeadlineMs({ untilMs, primaries }: Scenario, records: Records): number {
-  const later = records.filter(({ arrival }) => arrival.atMs >= untilMs);
+export function returnDeadlineMs(scenario: Scenario, records: Records): number {
+  const { untilMs, primaries, condition } = scenario;
+  // Only a request that would have failed can show the end of a partial failure.
+  const later = records.filter(
+    ({ arrival: { atMs, isSide, isWrite } }) =>
+      atMs >= untilMs && !isSide && (isWrite || condition !== "disk-full"),
+  );
   const countedAtMs = later[RETURN.requests * primaries]?.arrival.atMs ?? Number.POSITIVE_INFINITY;
   return Math.max(untilMs + RETURN.withinMs, countedAtMs);
 }
@@ -121,6 +150,8 @@ function findStuck(scenario: Scenario, records: Records, baseline: Records): str
   if (unsent > 0) return `${unsent} of the last ${late.length} requests went nowhere`;
   // Connections and sessions have no reason to leave an equal instance.
   if (traffic === "tcp-pool" || balancing.includes("session")) return undefined;
+  // These policies count an idle connection as a request in flight.
+  if (scenario.holdsIdle && /^(adaptive|peak_ewma|least_request)/.test(balancing)) return undefined;
   const isQuickFailure = ["refuses", "resets", "errors"].includes(scenario.condition);
   const remembersLatency = /^(adaptive|peak_ewma)/.test(balancing) && !isQuickFailure;
   const minExpected = MIN_EXPECTED_REQUESTS[remembersLatency ? "afterSlowness" : "usual"];

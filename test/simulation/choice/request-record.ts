@@ -12,8 +12,8 @@ export interface Trip {
 export interface RequestRecord {
   readonly arrival: Arrival;
   readonly trip: Trip;
-  /** A number is the status of the agent's own error. */
-  result: Reaction["result"] | "gave-up" | "revoked" | number | undefined;
+  /** A number is the status of the agent's own error. `blocked`: the customer was waiting for an earlier request. */
+  result: Reaction["result"] | "blocked" | "gave-up" | "revoked" | number | undefined;
   endedAtMs: number;
 }
 

@@ -1,4 +1,4 @@
-import type { Arrival } from "./arrivals.ts";
+import { type Arrival, isBlocked } from "./arrivals.ts";
 import { ModelConnection } from "./model-connection.ts";
 import { ModelRequest } from "./model-request.ts";
 import type { RequestRecord } from "./request-record.ts";
@@ -22,12 +22,21 @@ export async function runScenario(
   const world = new ChoiceWorld(scenario, isBaseline);
   const pool = new Map<number, ModelConnection>();
   const records: RequestRecord[] = [];
+  const latest = new Map<number, RequestRecord>();
   const never = (): boolean => false;
   scheduleCondition(world);
   for (const arrival of arrivals) {
     await world.timeline.runUntil(arrival.atMs, never);
     world.reseed(records.length);
-    records.push(isTcp(scenario) ? sendOverTcp(world, pool, arrival) : send(world, arrival));
+    const former = latest.get(arrival.customer);
+    if (former && !former.result && isBlocked(scenario, arrival, former.arrival.atMs)) {
+      const trip = { beganAtMs: arrival.atMs, places: [] };
+      records.push({ arrival, trip, result: "blocked", endedAtMs: arrival.atMs });
+      continue;
+    }
+    const record = isTcp(scenario) ? sendOverTcp(world, pool, arrival) : send(world, arrival);
+    records.push(record);
+    if (!arrival.isSide) latest.set(arrival.customer, record);
   }
   await world.timeline.runUntil(scenario.endMs + scenario.patienceMs + 1, never);
   return { records, forbidden: world.forbidden, log: world.log };
@@ -59,7 +68,7 @@ function sendOverTcp(
   arrival: Arrival,
 ): RequestRecord {
   // Reports and long polls would block a shared connection, so odd requests open their own.
-  const isPooled = world.scenario.traffic === "tcp-pool" && !arrival.isOdd;
+  const isPooled = (world.scenario.traffic === "tcp-pool" || arrival.isSide) && !arrival.isOdd;
   const open = isPooled ? pool.get(arrival.customer) : undefined;
   if (open?.isUsable) return open.send(arrival);
   const connection = new ModelConnection(world, arrival, isPooled);

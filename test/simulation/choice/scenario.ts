@@ -5,6 +5,18 @@ import { seededRandom } from "../../support/determinism/seeded-random.ts";
 
 const FAILURES = ["refuses", "resets", "errors", "hangs", "dead-machine"] as const;
 
+/** The primary fails the requests that need its database, or a share of them, and passes its health check. */
+const PARTIAL_FAILURES = [
+  "database-dead",
+  "database-hangs",
+  "most-queries-fail",
+  "half-the-queries-fail",
+  "disk-full",
+] as const;
+
+/** Requests that need no database: a polled health page, static files, and clients without credentials. */
+const SIDE_TRAFFIC = ["none", "polls", "files", "strangers"] as const;
+
 const HARMLESS = [
   "broken-path",
   "broken-customer",
@@ -52,7 +64,7 @@ const GAPS_MS = (
   ] as const
 ).flatMap(([gapMs, count]) => Array<number>(count).fill(gapMs));
 
-export type Condition = (typeof FAILURES)[number] | (typeof HARMLESS)[number];
+export type Condition = (typeof FAILURES | typeof PARTIAL_FAILURES | typeof HARMLESS)[number];
 
 export interface Callers {
   /** `tcp` opens a connection for each request. `tcp-pool` keeps one per customer, and replaces it after a failure. */
@@ -69,6 +81,11 @@ export interface Callers {
   readonly patienceMs: number;
   /** Whether a caller gives up with a reset or a cancellation, instead of a half-close or a gRPC deadline. */
   readonly aborts: boolean;
+  readonly side: (typeof SIDE_TRAFFIC)[number];
+  /** Whether one more client holds a TCP connection that it has used once. */
+  readonly holdsIdle: boolean;
+  /** Whether TCP clients wait for the server's greeting before they send. */
+  readonly awaitsGreeting: boolean;
 }
 
 export interface Scenario extends Callers {
@@ -84,6 +101,8 @@ export interface Scenario extends Callers {
   readonly affected: number;
   /** Whether requests that are broken or slow at the primaries are so at all other instances too. */
   readonly isEverywhere: boolean;
+  /** Whether a customer sends nothing while a request of theirs hangs. */
+  readonly isClosedLoop: boolean;
   /** Whether health checks notice the failure. */
   readonly isNoticed: boolean;
   /** Whether an instance drops a TCP connection with a reset instead of an orderly close. */
@@ -102,6 +121,10 @@ export function isFailure(condition: Condition): boolean {
   return FAILURES.some((failure) => failure === condition);
 }
 
+export function isPartialFailure(condition: Condition): boolean {
+  return PARTIAL_FAILURES.some((failure) => failure === condition);
+}
+
 export function isTcp({ traffic }: Pick<Callers, "traffic">): boolean {
   return traffic === "tcp" || traffic === "tcp-pool";
 }
@@ -117,7 +140,7 @@ export function drawScenario(seed: number): Scenario {
     random,
     LAYOUTS.filter((one) => !isTcp(callers) || !NEEDS_RULES.has(one)),
   );
-  const condition = oneOf<Condition>(random, random() < 0.4 ? FAILURES : HARMLESS);
+  const condition = drawCondition(random, callers);
   const primaries = oneOf(random, layout === "equals" ? [1, 2, 3, 5] : [1, 1, 1, 2, 3]);
   const mayBePartial =
     isFailure(condition) || ["pause", "full-backlog", "error-burst"].includes(condition);
@@ -134,13 +157,22 @@ export function drawScenario(seed: number): Scenario {
     balancing: drawBalancing(random, callers),
     closesOnFailback: callers.traffic === "tcp-pool" && random() < 0.3,
     readOnlyStatus: hasBackup({ layout }) ? oneOf(random, [0, 0, 403, 500, 503]) : 0,
-    isEverywhere: condition === "dependency-down" || (!mayBePartial && random() < 0.6),
+    isEverywhere:
+      condition === "dependency-down" ||
+      (!mayBePartial && random() < (isPartialFailure(condition) ? 0.15 : 0.6)),
+    isClosedLoop: condition === "database-hangs" && random() < 0.4,
     isNoticed: isFailure(condition) && random() < 0.4,
     dropsWithReset: condition === "dead-machine" || random() < 0.6,
     fromMs,
     untilMs,
     endMs: untilMs + Math.max(45_000, 10 * instanceGapMs) + Math.max(5_000, 15 * instanceGapMs),
   };
+}
+
+function drawCondition(random: Random, callers: Callers): Condition {
+  // Over TCP, a partial failure consists of error replies, which the condition `errors` has.
+  if (!isTcp(callers) && random() < 0.3) return oneOf(random, PARTIAL_FAILURES);
+  return oneOf<Condition>(random, random() < 0.4 ? FAILURES : HARMLESS);
 }
 
 function drawCallers(random: Random): Callers {
@@ -155,6 +187,9 @@ function drawCallers(random: Random): Callers {
     isAnonymous: random() < 0.3,
     patienceMs: oneOf(random, [300, 1_000, 2_000, 5_000, 10_000, 30_000]),
     aborts: random() < 0.3,
+    side: isTcp({ traffic }) ? "none" : oneOf(random, SIDE_TRAFFIC),
+    holdsIdle: isTcp({ traffic }) && random() < 0.3,
+    awaitsGreeting: isTcp({ traffic }) && random() < 0.3,
   };
 }
 

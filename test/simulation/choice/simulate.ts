@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
 import { AMBIGUOUS_CLASSES } from "./ambiguity.ts";
-import { describeSeed, describeViolations } from "./describe.ts";
+import { describeRegrets, describeSeed, describeViolations, meanOf } from "./describe.ts";
 import { type ChoiceVerdict, judgeSeed } from "./judge.ts";
 import { VIOLATIONS } from "./oracle.ts";
 import type { ChoiceTask } from "./worker.ts";
@@ -29,7 +29,7 @@ export async function simulateChoice(
     return verdicts as ChoiceVerdict[];
   });
   const verdicts = (await Promise.all(shares)).flat().sort((a, b) => a.seed - b.seed);
-  await print(describeViolations(verdicts));
+  await print([...describeViolations(verdicts), ...describeRegrets(verdicts)]);
   return figuresOf(verdicts);
 }
 
@@ -49,8 +49,11 @@ function print(lines: readonly string[]): Promise<unknown> {
 
 function figuresOf(verdicts: readonly ChoiceVerdict[]): Figures {
   const count = (has: (verdict: ChoiceVerdict) => unknown): number => verdicts.filter(has).length;
+  const regrets = verdicts.flatMap(({ regret }) => regret ?? []);
   return {
     scenarios: verdicts.length,
+    regret: meanOf(regrets.map(({ own }) => own)),
+    regret_of_staying: meanOf(regrets.map(({ ofStaying }) => ofStaying)),
     ...Object.fromEntries(
       VIOLATIONS.map((kind) => [kind, count(({ findings }) => findings[kind])]),
     ),
