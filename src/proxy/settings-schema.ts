@@ -134,6 +134,8 @@ const locality = z.strictObject({
   subZone: setting(z.string().default(""), "<name> sub-zone within the zone, for example a rack"),
 });
 
+export const DEFAULT_REQUEST_TIMEOUT_MS = 15_000;
+
 /** @param requestMs the default of `timeouts.request` */
 export function timeoutsSetting(requestMs: number) {
   const timeouts = z.strictObject({
@@ -209,7 +211,7 @@ export const dataPlaneShape = {
     RELOADABLE,
   ),
   // The default request timeout equals Envoy's default route timeout.
-  timeouts: timeoutsSetting(15_000),
+  timeouts: timeoutsSetting(DEFAULT_REQUEST_TIMEOUT_MS),
   pool: setting(
     z
       .strictObject({

@@ -2,7 +2,7 @@ import { parseBalancing } from "../balancing/core/balancing.ts";
 import { invariant } from "../shared/core/invariant.ts";
 import { type ServiceKey, serviceKey } from "../shared/core/names.ts";
 import { DEFAULT_RETRY_BUDGET } from "./core/retry-budget.ts";
-import type { DataPlaneSettings } from "./settings-schema.ts";
+import { type DataPlaneSettings, DEFAULT_REQUEST_TIMEOUT_MS } from "./settings-schema.ts";
 import type { ServiceSettings } from "./upstream/upstream-service.ts";
 
 /** The services that are watched from the start, and settings of individual services. */
@@ -22,6 +22,8 @@ export type DataPlaneConfig = Omit<DataPlaneSettings, "subscribe" | "services"> 
      * default.
      */
     readonly limitsPoolWait?: boolean;
+    /** Whether the user has set `timeouts.request`. Default: whether it differs from an agent's default. */
+    readonly hasOwnTimeout?: boolean;
     /** The number of processes that share `maxConnectionsPerEndpoint`. */
     readonly poolSharers?: number;
   };
@@ -54,6 +56,7 @@ export function splitServiceName(text: string, namespace: string) {
  */
 export function settingsFor(config: DataPlaneConfig, key: ServiceKey, seed = 0): ServiceSettings {
   const { timeouts, retries, pool, locality, poolSharers = 1 } = config;
+  const { hasOwnTimeout = timeouts.request !== DEFAULT_REQUEST_TIMEOUT_MS } = config;
   const override = config.services.get(key);
   const balancing = parseBalancing(override?.policy ?? config.policy);
   invariant("policy" in balancing, "settings are validated before they are used");
@@ -64,6 +67,7 @@ export function settingsFor(config: DataPlaneConfig, key: ServiceKey, seed = 0):
     requestTimeoutMs: override?.timeout ?? timeouts.request,
     ...(config.sparesUndeclared && override?.timeout === undefined && { sparesUndeclared: true }),
     ...(config.limitsPoolWait && { limitsPoolWait: true }),
+    ...((hasOwnTimeout || override?.timeout !== undefined) && { hasOwnTimeout: true }),
     idleTimeoutMs: timeouts.idle,
     retryAttempts: override?.retries ?? retries.attempts,
     retryBudget: {

@@ -24,6 +24,8 @@ export class EndpointLoad {
   endpoint: Endpoint;
   /** Requests in flight: counted from the pick (before connect) until they end, exactly once. */
   inFlight = 0;
+  /** How many of them are streams or connections on which the application has responded. */
+  answeredInFlight = 0;
   /** The number of requests sent to the endpoint since its last response. */
   unanswered = 0;
   /** When the endpoint last responded, or received a request while idle. */
@@ -74,6 +76,8 @@ export class EndpointLoad {
   health: EndpointHealth = SERVING;
   /** The grace period during which sessions stay on a draining endpoint; `undefined` if there is none. */
   sessionDrain: { readonly isOver: boolean } | undefined;
+  /** The TCP port on which the application has sent a greeting before the client's first byte. */
+  greetingPort: number | undefined;
   /** Whether connecting takes longer than is usual in a data centre. If so, the connect timeout is never shortened. */
   isFar = false;
   /** How often the endpoint has become reachable again, which makes its earlier connections useless. */

@@ -6,6 +6,7 @@ import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { formatAddress } from "../../shared/core/instance.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import {
+  ABANDONED_RESULT,
   PROTOCOL_MISMATCH_RESULT,
   parseRefusalCause,
   REFUSED_BY_HEADER,
@@ -293,6 +294,11 @@ export class ProxiedRequest implements AttemptListener {
       const nowMs = clock.nowMs();
       // A request whose client has given up is never sent, because the client may already have repeated it.
       const isLate = nowMs >= this.#deadlineAtMs || this.#exchange.seemsAbandoned === true;
+      if (this.#exchange.seemsAbandoned && this.#attempt !== undefined) {
+        this.#attempts -= 1;
+        this.fail(503, "UH", "503: the client left before the retry.", ABANDONED_RESULT);
+        return;
+      }
       if (isLate || failure !== undefined) {
         const why = `the last instance of ${service.key} was not replaced in time for this request; check the instance, or raise the timeout`;
         this.#failUnsent(service, failure ?? why);
@@ -386,14 +392,26 @@ export class ProxiedRequest implements AttemptListener {
 
   #retriesStatus(status: number, header?: ResponseHeader): boolean {
     const isFailedTrial = this.#isRepeatedTrial && outcomeOfHttpStatus(status) === "failure";
-    if (!isFailedTrial && this.#handling?.retries?.on?.includes(status) !== true) return false;
+    const isListed = isFailedTrial || this.#handling?.retries?.on?.includes(status) === true;
+    if (!isListed && this.#selection?.detour === undefined) return false;
     const nowMs = this.#context.clock.nowMs();
+    const asksBackup = !isListed && this.#asksBackup(status, nowMs);
+    if (!isListed && !asksBackup) return false;
     const delayMs = parseRetryAfterMs({
       "retry-after": header?.("retry-after") ?? "",
       date: header?.("date") ?? "",
     });
-    if (delayMs !== undefined) this.#selection?.delayRepetition(nowMs + delayMs);
-    return this.#retries("responded", nowMs);
+    if (delayMs !== undefined) this.#selection?.delayRepetition(delayMs, nowMs);
+    if (!this.#retries("responded", nowMs)) return false;
+    if (asksBackup) this.#selection?.divert();
+    return true;
+  }
+
+  #asksBackup(status: number, nowMs: number): boolean {
+    const attempt = this.#attempt;
+    if (!attempt?.isWatched || attempt.refusedBy || outcomeOfHttpStatus(status) !== "failure")
+      return false;
+    return this.#selection?.asksBackup(nowMs) === true;
   }
 
   #situationOf(selection: Selection<Exchange>): RetrySituation {

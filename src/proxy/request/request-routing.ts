@@ -74,6 +74,20 @@ export class RequestRouting<Request extends OutboundRequest> implements RoutingQ
     return undefined;
   }
 
+  /** Whether the rule has a fallback for the request's backend. */
+  get hasFallback(): boolean {
+    const { backend, rule } = this.decision;
+    return rule.split.fallbacks.length > 0 && !backend.isFallback;
+  }
+
+  /** Whether a split or a rollout shares the requests among several backends. */
+  get isSplit(): boolean {
+    let step: RoutingDecision | undefined = this.decision;
+    while (step?.rule.split.backends.length === 1 && !step.backend.isNewVersion)
+      step = step.earlier;
+    return step !== undefined;
+  }
+
   get filterChanges(): MessageChanges | undefined {
     return this.#ofFilters;
   }

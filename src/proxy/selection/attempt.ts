@@ -12,6 +12,8 @@ import type { SuspectEndpoint } from "../health/reachability.ts";
 import { MAYBE_DOWN_RESULTS, SUSPECT_SILENCE_MS } from "../request/failures.ts";
 import {
   type AttemptVerdict,
+  isAwaitedOn,
+  type KnownProtocol,
   mayBeDeadlineMiss,
   TIMER_JITTER_MS,
   verdictOnAbandoned,
@@ -21,6 +23,7 @@ import {
 import type { Diversion, DivertedConnection } from "../upstream/diversions.ts";
 import type { AttemptFindings, UpstreamService } from "../upstream/upstream-service.ts";
 import type { Setback } from "./failed-endpoints.ts";
+import type { AttemptResult, RequestDetour } from "./request-detour.ts";
 import type { Choice, Selection } from "./selection.ts";
 
 /** A request whose caller reports its progress. Without `isUploaded`, waiting for it is no evidence of anything. */
@@ -44,10 +47,13 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   verdict: AttemptVerdict | undefined;
   cause: FailureCause = "errors";
   readonly #selection: Selection<Request>;
+  /** Set if the attempt goes to a primary that has a backup. */
+  readonly #detour: RequestDetour | undefined;
   /** The primaries, if the attempt goes to a backup or a fallback. */
   #displaced: (Diversion & { readonly service: UpstreamService }) | undefined;
   /** `judged`: the attempt is open, but its silence has been counted. `closed`: this process has closed its connection. */
   #phase: "open" | "judged" | "closed" | "ended" = "open";
+  #isAnswered = false;
 
   /** Counts the attempt as in flight before it connects, so that concurrent picks see the load. One `end` must follow. */
   constructor(selection: Selection<Request>, choice: Choice, nowMs: number) {
@@ -58,6 +64,8 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     this.load = load;
     this.beganAtMs = nowMs;
     service.begin(load, nowMs, this);
+    if (selection.detour?.watches(balancer, load)) this.#detour = selection.detour;
+    this.#detour?.began(this);
     this.limits = service.limitsFor(load, balancer, selection.isLastChance(choice));
     if (service !== selection.service) selection.service.standby?.countAttempt(service);
     else if (load.endpoint.priority > balancer.primaryPriority || selection.routing?.bypassed)
@@ -74,9 +82,24 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   get isAwaited(): boolean {
     const { connection, request } = this;
     if (this.#phase !== "open") return false;
-    if (connection !== undefined)
-      return this.service.hasReplies && connection.isAsked && !connection.isAnswered;
-    return this.firstByteAtMs === undefined && this.#isAsked(request);
+    if (connection !== undefined) return isAwaitedOn(connection, this.#protocol);
+    return (
+      this.firstByteAtMs === undefined && this.#isAsked(request) && !this.#selection.hasOwnTimeout
+    );
+  }
+
+  get #protocol(): KnownProtocol {
+    const hasGreetings = this.load.greetingPort === this.choice.target.port;
+    return { hasReplies: this.service.hasReplies, hasGreetings };
+  }
+
+  /** Whether the attempt is open at a primary that has a backup. */
+  get isWatched(): boolean {
+    return this.#detour !== undefined && this.#phase === "open";
+  }
+
+  get isKnownToFail(): boolean {
+    return this.#detour?.isTrial === true;
   }
 
   /** Whether this process has closed the attempt's connection on purpose. */
@@ -114,7 +137,14 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     this.firstByteAtMs = nowMs;
     this.load.responded(nowMs);
     this.load.unanswered = 0;
-    if (this.request.traffic !== "tcp") this.load.answeredAtMs = nowMs;
+    if (this.request.traffic === "tcp") return;
+    this.load.answeredAtMs = nowMs;
+    this.#setAnswered(true);
+  }
+
+  #setAnswered(isAnswered: boolean): void {
+    this.load.answeredInFlight += Number(isAnswered) - Number(this.#isAnswered);
+    this.#isAnswered = isAnswered;
   }
 
   /** Ends the measured latency at the response's head, because the response is a stream. */
@@ -135,7 +165,10 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   }
 
   replied(nowMs: number): void {
+    if (this.#phase !== "ended") this.#setAnswered(true);
     this.service.hasReplies = true;
+    if (this.connection?.wasGreeted) this.load.greetingPort = this.choice.target.port;
+    else if (this.#protocol.hasGreetings) this.load.greetingPort = undefined;
     this.service.answered(this.load, this.request, this.beganAtMs, nowMs);
   }
 
@@ -169,11 +202,13 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     this.verdict = this.#verdictOn(end, status, outcome, nowMs);
     if (outcome !== "success" || this.verdict !== undefined) this.#findCause(end, status, nowMs);
     if (this.#phase !== "closed") this.#phase = "ended";
+    this.#setAnswered(false);
     if (this.connection !== undefined) this.#countClose(this.connection, nowMs);
     const respondedAtMs = this.respondedAtMs ?? nowMs;
     if (end === "responded" && load.isUnreachable)
       this.#selection.context.ejections?.answered(this.#suspect(nowMs), beganAtMs);
     service.end(load, outcome, beganAtMs, nowMs, this);
+    this.#reportToDetour(outcome, status, nowMs);
     const isRefused = outcome === "client_error" && this.refusedBy !== undefined;
     if (isRefused) service.stats.refusedByMesh(load);
     const { routing, service: local } = this.#selection;
@@ -187,6 +222,22 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   /** Makes the request's next attempt avoid this endpoint. Call after `end`. */
   setBack(end: AttemptEndReason, nowMs: number): void {
     this.#selection.setBack(this.load, this.#setbackOf(end), nowMs);
+  }
+
+  #reportToDetour(outcome: AttemptOutcome, status: number, nowMs: number): void {
+    const hasEndedMove = this.#detour?.ended(this, this.#resultOf(outcome, status), nowMs);
+    // The scores from the outage would keep requests away from all but the first primary that has recovered.
+    if (hasEndedMove) this.service.healthChanged(this.choice.balancer.primaries);
+  }
+
+  #resultOf(outcome: AttemptOutcome, status: number): AttemptResult | undefined {
+    const { cause, verdict } = this;
+    if (outcome === "success") return "worked";
+    if (outcome === "client_error") return "rejected";
+    if (cause === "connect" || verdict === "serving" || this.wasCut) return undefined;
+    if (cause === "silence") return this.#isAsked(this.request) ? "silence" : undefined;
+    if (outcome !== "failure" || verdict === "unknown") return undefined;
+    return status === 503 ? "unavailable" : "error";
   }
 
   #setbackOf(end: AttemptEndReason): Setback {
@@ -212,7 +263,7 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     if (this.#phase === "judged" && !(connection?.isAnswered ?? end === "responded"))
       return "unknown";
     if (connection !== undefined && this.request.traffic === "tcp")
-      return verdictOnConnection(connection, nowMs - beganAtMs, service.hasReplies);
+      return verdictOnConnection(connection, nowMs - beganAtMs, this.#protocol);
     if (outcome === "failure")
       return verdictOnFailure({ end, status, refusedBy, beganAtMs, nowMs }, load, service);
     const isAbandoned = end === "client-gone" && this.#isAsked(this.request);
@@ -318,7 +369,10 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     const { request, verdict } = this;
     const isUnanswered = verdict === "silent" || verdict === "unanswered";
     const result = backupResultOf(request, isUnanswered ? "failure" : outcome, status);
+    if (result === undefined && outcome === "client_error")
+      this.#selection.detour?.backupAnswered("refused", nowMs);
     if (result === undefined || this.cause === "connect") return;
+    this.#selection.detour?.backupAnswered(result, nowMs);
     // Requests that returned to the primaries would yield no evidence for moving on to the next group.
     if (outcome === "failure" && this.#selection.groups?.hasWorkingGroup(this.service, nowMs))
       return;

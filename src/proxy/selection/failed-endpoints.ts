@@ -43,6 +43,14 @@ export function withSetback(
   };
 }
 
+/** Adds endpoints that are known to fail the request, so that it prefers even a backup to them. */
+export function withAvoided(
+  failures: FailedEndpoints,
+  avoided: readonly EndpointLoad[],
+): FailedEndpoints {
+  return { ...withUnready(failures, avoided, []), spent: [...failures.spent, ...avoided] };
+}
+
 /** Adds the endpoints to which a caller with its own connections is not connected. @param down a part of `unready` */
 export function withUnready(
   failures: FailedEndpoints,

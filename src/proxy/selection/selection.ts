@@ -10,7 +10,7 @@ import type { Random } from "../../shared/core/random.ts";
 import type { RoutedPath } from "../exchange.ts";
 import type { ExternalAccess } from "../external/external-access.ts";
 import { toExternalRequest, whyWrongProtocol } from "../external/external-request.ts";
-import type { OutboundRequest } from "../health/core/request-kind.ts";
+import { isRepeatable, type OutboundRequest } from "../health/core/request-kind.ts";
 import { isEjectedForRequests } from "../health/core/trials.ts";
 import type { ReachabilityMonitor } from "../health/reachability.ts";
 import type { RequestRouting } from "../request/request-routing.ts";
@@ -25,9 +25,11 @@ import {
   type FailedEndpoints,
   NO_FAILURES,
   type Setback,
+  withAvoided,
   withSetback,
 } from "./failed-endpoints.ts";
 import { GroupSearch } from "./group-search.ts";
+import { RequestDetour } from "./request-detour.ts";
 
 interface Sessions<Request> {
   endpointOf(request: Request, service: UpstreamService, field: string): EndpointLoad | undefined;
@@ -88,6 +90,8 @@ export class Selection<Request extends OutboundRequest> {
   failures: FailedEndpoints = NO_FAILURES;
   /** Set if the service has standby groups or is remote. */
   groups: GroupSearch | undefined;
+  /** Set by the first `route` if the request has a backup, a fallback or a standby group. */
+  detour: RequestDetour | undefined;
   /** After the result `wait`, the time after which `next` must be called again even if nothing has changed. */
   waitMs = 0;
   readonly #scope: Scope | undefined;
@@ -96,6 +100,7 @@ export class Selection<Request extends OutboundRequest> {
   /** The endpoint that the next attempt uses without a pick: that of the client's session, or the only one of any use. */
   #home: EndpointLoad | undefined;
   #wasRefused = false;
+  #isPlanned = false;
   /** No endpoint gets the request a second time before this time, because a response had a `Retry-After` header. */
   #repeatAtMs = Number.NEGATIVE_INFINITY;
   #access: ReturnType<ExternalAccess["admit"]> | undefined;
@@ -150,17 +155,61 @@ export class Selection<Request extends OutboundRequest> {
     return traffic === "tcp" ? "" : (this.routing?.decision.path ?? this.#scope?.path ?? path);
   }
 
+  /** Whether the user has set the request's timeout, so that any wait within it is normal. */
+  get hasOwnTimeout(): boolean {
+    return (
+      this.routing?.decision.handling.timeoutMs !== undefined ||
+      this.service.settings.hasOwnTimeout === true
+    );
+  }
+
   get retryAttempts(): number {
     return this.routing?.decision.handling.retries?.attempts ?? this.service.settings.retryAttempts;
   }
 
   /** Applies the session, and leaves a backend that cannot serve the request any more. Call before each `next`. */
   route(nowMs: number): void {
+    if (!this.#isPlanned) this.#planDetour(nowMs);
     if (this.failures.tried.length > 0)
       this.#home = this.#findIrreplaceable() ?? this.#untriedHome(this.service, this.subset);
     else this.#home = this.#findHome(nowMs);
-    if (this.routing !== undefined && this.#home === undefined && !this.isPinned)
-      this.service = this.routing.reroute(this.service, this.failures, nowMs);
+    if (this.routing === undefined || this.#home !== undefined || this.isPinned) return;
+    this.service = this.routing.reroute(this.service, this.failures, nowMs);
+    if (this.detour?.isDiverted) this.#home = this.#untriedHome(this.service, this.subset);
+  }
+
+  #planDetour(nowMs: number): void {
+    const { service, request } = this;
+    this.#isPlanned = true;
+    if (request.traffic === "tcp" || this.isPinned || !service.health.isEnabled) return;
+    const balancer = service.choiceOf(this.subset);
+    if (!balancer.hasBackups && !service.hasStandby && !this.routing?.hasFallback) return;
+    // The other backends of a split would get the requests, which would flood a canary, or hide its errors.
+    if (this.routing?.isSplit) return;
+    const detour = new RequestDetour(balancer, request);
+    this.detour = detour;
+    if (!detour.isDue(nowMs) || !this.#hasBackup(detour, nowMs)) return;
+    if (detour.diverts(this.retryAttempts > 0 && isRepeatable(request), nowMs)) this.divert();
+  }
+
+  #hasBackup({ balancer }: RequestDetour, nowMs: number): boolean {
+    const { tried } = withAvoided(this.failures, balancer.primaries);
+    const group = this.service.standby?.firstUsable(this.request.traffic, this.subset);
+    return this.hasUntried(nowMs, tried, group !== undefined && this.context.staysLocal !== true);
+  }
+
+  /** Makes the request's next attempt avoid the primaries. */
+  divert(): void {
+    if (this.detour === undefined) return;
+    this.detour.isDiverted = true;
+    this.failures = withAvoided(this.failures, this.detour.balancer.primaries);
+  }
+
+  /** Whether a read that a primary has just failed should be repeated at the backup, to see whether that does better. */
+  asksBackup(nowMs: number): boolean {
+    const { detour } = this;
+    if (!detour?.repeats(nowMs) || !isRepeatable(this.request)) return false;
+    return this.#hasBackup(detour, nowMs);
   }
 
   /** @returns `fail` if no endpoint can be expected; see `whyEmpty` */
@@ -217,6 +266,8 @@ export class Selection<Request extends OutboundRequest> {
   #bindSession({ service, load }: Choice): void {
     const { session } = service.settings;
     if (session === undefined || this.isPinned) return;
+    // A request that moves alone, and a trial after all have moved, leave the session where the other requests go.
+    if (this.detour?.keepsSessionAway) return;
     if (load !== this.#home || this.failures.tried.length > 0)
       this.context.sessions?.begin(this.request, service, session, load);
   }
@@ -234,7 +285,12 @@ export class Selection<Request extends OutboundRequest> {
   }
 
   /** Obeys a `Retry-After` header. It binds only the endpoints that have had the request, so others may get it at once. */
-  delayRepetition(untilMs: number): void {
+  delayRepetition(delayMs: number, nowMs: number): void {
+    // A request without a deadline is not held for longer than others are.
+    const isTooLong =
+      this.#deadlineAtMs === Number.POSITIVE_INFINITY &&
+      delayMs > this.service.settings.requestTimeoutMs;
+    const untilMs = isTooLong ? Number.POSITIVE_INFINITY : nowMs + delayMs;
     this.#repeatAtMs = Math.max(this.#repeatAtMs, untilMs);
   }
 
@@ -428,7 +484,8 @@ export class Selection<Request extends OutboundRequest> {
     const home = this.#sessionAt(service);
     if (home === undefined || this.failures.tried.includes(home)) return undefined;
     const { usable, candidates } = service.choiceOf(subset);
-    const isInUse = home.endpoint.priority <= (candidates[0]?.endpoint.priority ?? 0);
+    const isInUse =
+      this.detour?.isDiverted || home.endpoint.priority <= (candidates[0]?.endpoint.priority ?? 0);
     return isInUse && usable.includes(home) ? home : undefined;
   }
 

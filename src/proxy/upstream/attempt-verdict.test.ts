@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { endpointNamed } from "../../../test/support/proxy/loads.ts";
 import { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import { ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
 import { verdictOnAbandoned, verdictOnConnection, verdictOnFailure } from "./attempt-verdict.ts";
 
 const TIMEOUTS = { quickConnectMs: 250, settings: { connectTimeoutMs: 1_000 } };
@@ -55,7 +56,20 @@ test.each([
   (_, events, closeEvent, durationMs, hasReplies, verdict) => {
     const [isAsked, isAnswered] = [events.includes("asked"), events.includes("answered")];
     const connection = { sentBytes: 0, receivedBytes: 0, isAsked, isAnswered, closeEvent };
-    expect(verdictOnConnection(connection, durationMs, hasReplies)).toBe(verdict);
+    const protocol = { hasReplies, hasGreetings: false };
+    expect(verdictOnConnection(connection, durationMs, protocol)).toBe(verdict);
+  },
+);
+
+test.each([
+  [true, 2_000, "silent"],
+  [true, 5, "unknown"],
+  [false, 2_000, "unknown"],
+])(
+  "with greetings=%s, a client that leaves after %d ms without any byte gives the verdict %s",
+  (hasGreetings, durationMs, verdict) => {
+    const protocol = { hasReplies: true, hasGreetings };
+    expect(verdictOnConnection(new ConnectionMeter(), durationMs, protocol)).toBe(verdict);
   },
 );
 

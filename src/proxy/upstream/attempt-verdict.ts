@@ -76,21 +76,36 @@ export function verdictOnAbandoned(
   return waitedMs >= MIN_SILENCE_MS && !isSameEvent ? "silent" : "unanswered";
 }
 
-/** @param hasReplies whether the service's protocol is known to have replies */
+/** What a caller has learned about a service's TCP protocol. */
+export interface KnownProtocol {
+  readonly hasReplies: boolean;
+  readonly hasGreetings: boolean;
+}
+
+/** Whether the client of a TCP connection has reason to wait for the instance: for a reply, or for its greeting. */
+export function isAwaitedOn(
+  { isAsked, isAnswered }: MeteredConnection,
+  { hasReplies, hasGreetings }: KnownProtocol,
+): boolean {
+  return hasReplies && !isAnswered && (isAsked || hasGreetings);
+}
+
 export function verdictOnConnection(
   connection: MeteredConnection,
   durationMs: number,
-  hasReplies: boolean,
+  protocol: KnownProtocol,
 ): AttemptVerdict | undefined {
   // A later reset is ignored: a database may reset a whole pool, which must not move its clients to a standby.
   if (connection.isAnswered) return "serving";
-  const { isAsked, closeEvent } = connection;
+  const { isAsked, closeEvent = "client" } = connection;
+  const { hasReplies } = protocol;
   const reason = closeReasonOf(connection, durationMs);
   if (reason === "dropped")
     return hasReplies || !isAsked || closeEvent === "reset" ? "silent" : undefined;
   if (!hasReplies) return "serving";
   const waitedMs = durationMs + TIMER_JITTER_MS;
-  if (reason !== "unanswered" || waitedMs < MIN_WAIT_MS) return "unknown";
+  const isUnanswered = closeEvent === "client" && isAwaitedOn(connection, protocol);
+  if (!isUnanswered || waitedMs < MIN_WAIT_MS) return "unknown";
   return waitedMs >= MIN_SILENCE_MS ? "silent" : "unanswered";
 }
 

@@ -78,7 +78,7 @@ export class Diversions {
   began(diversion: Diversion, nowMs: number): void {
     const { subset, to, tier, unconnected } = diversion;
     const choice = this.#service.choiceOf(subset);
-    if (choice.isAtPrimaries && unconnected.length === 0) return;
+    if (isBack(choice) && unconnected.length === 0) return;
     if (!this.#reportedTiers.has(tier)) {
       this.#service.moves.left(to, evidenceAgainst(choice, new Set(unconnected)), nowMs);
       this.#reportedTiers.add(tier);
@@ -89,7 +89,8 @@ export class Diversions {
   }
 
   add(connection: DivertedConnection, diversion: Diversion): void {
-    if (this.#service.choiceOf(diversion.subset).ejected.length > 0 || this.#alwaysFailsBack)
+    const { ejected, detour } = this.#service.choiceOf(diversion.subset);
+    if (ejected.length > 0 || detour?.isActive || this.#alwaysFailsBack)
       this.#connections.set(connection, diversion);
   }
 
@@ -116,11 +117,7 @@ export class Diversions {
       const choice = service.choiceOf(diversion.subset);
       // Once health checks confirm the failure, the backup may get promoted, so `closeConnectionsOn` decides.
       if (!choice.hasInstances && !this.#alwaysFailsBack) this.delete(connection);
-      else if (
-        choice.isAtPrimaries ||
-        isOutdated(diversion) ||
-        this.#provokesTrial(choice, nowMs)
-      ) {
+      else if (isBack(choice) || isOutdated(diversion) || this.#provokesTrial(choice, nowMs)) {
         this.delete(connection);
         connection.close(FAILBACK_REASON);
         closedCount += 1;
@@ -132,7 +129,11 @@ export class Diversions {
   #whyEnded(diversion: Diversion, nowMs: number): string | undefined {
     if (isOutdated(diversion)) return "the Route has changed";
     const choice = this.#service.choiceOf(diversion.subset);
-    if (choice.isAtPrimaries) {
+    choice.detour?.review(nowMs);
+    if (isBack(choice)) {
+      // A backup that fails some of the requests too must not cause a report of each change.
+      if (choice.detour?.isProven && nowMs - this.#latestAtMs < LONGEST_EJECTION_MS)
+        return undefined;
       const isConnected =
         diversion.unconnected.length === 0 ||
         choice.candidates.some(({ answeredAtMs }) => answeredAtMs > this.#latestAtMs);
@@ -158,13 +159,17 @@ export class Diversions {
   }
 }
 
+function isBack({ isAtPrimaries, detour }: EndpointBalancer): boolean {
+  return isAtPrimaries && detour?.isActive !== true;
+}
+
 /** Whether the Route that named the primaries has been replaced, so that they may never get requests again. */
 function isOutdated({ route, subset, isFallback }: Diversion): boolean {
   return (isFallback || subset !== undefined) && route?.called.rules !== route?.rules;
 }
 
 function evidenceAgainst(
-  { primaries, ejected }: EndpointBalancer,
+  { primaries, ejected, detour }: EndpointBalancer,
   unconnected: ReadonlySet<EndpointLoad>,
 ): string {
   const flaws = [...new Set([...primaries, ...ejected])].flatMap((load) => {
@@ -174,6 +179,7 @@ function evidenceAgainst(
     if (load.ejection !== undefined) return `${id}: ${load.ejection.why}`;
     return unconnected.has(load) ? `${id}: a gRPC channel cannot connect to it` : [];
   });
+  if (detour?.isActive && flaws.length < primaries.length) flaws.unshift(detour.why);
   const more = flaws.length > MAX_NAMED ? `; and ${flaws.length - MAX_NAMED} more` : "";
   return flaws.slice(0, MAX_NAMED).join("; ") + more || "no primary is available";
 }

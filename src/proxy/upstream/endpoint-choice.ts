@@ -7,6 +7,7 @@ import { type SubsetOptions, withSubsets } from "../../balancing/core/subset.ts"
 import { pickUntried } from "../../balancing/core/untried.ts";
 import { mix32 } from "../../shared/core/hash.ts";
 import type { Random } from "../../shared/core/random.ts";
+import type { Detour } from "../health/core/detour.ts";
 
 /** How often the policy is asked for an untried endpoint before a direct search. Enough unless most were tried. */
 const MAX_REDRAWS = 4;
@@ -25,6 +26,10 @@ export class EndpointBalancer {
   servingCount = 0;
   /** The priority that gets all requests; `undefined` if several share them. */
   onlyPriority: number | undefined;
+  /** Whether an endpoint has a later priority than the primaries. */
+  hasBackups = false;
+  /** Set once the endpoints have had a request that could go to a backup, a fallback or a standby group. */
+  detour: Detour | undefined;
   #loads: readonly EndpointLoad[] = [];
   #usable: readonly EndpointLoad[] | undefined;
   #picker: EndpointPicker;
@@ -53,6 +58,13 @@ export class EndpointBalancer {
       (load) => load.ejection !== undefined && endpointRank(load.endpoint) === ORDINARY_RANK,
     );
     this.primaryPriority = Math.min(this.primaryPriority, this.#lowestPriority());
+    this.hasBackups = loads.some(({ endpoint }) => endpoint.priority > this.primaryPriority);
+    // A primary may have been repaired or replaced.
+    this.detour?.hastenTrial();
+  }
+
+  get hasUsablePrimary(): boolean {
+    return this.#isHealthy && this.candidates[0]?.endpoint.priority === this.primaryPriority;
   }
 
   /** Whether the registry lists a usable endpoint, whatever this caller has observed. */

@@ -11,6 +11,8 @@ export interface ServiceSettings extends BalancingConfig {
   /** Whether the connect timeout also limits the wait for a pooled connection. Default: only the request timeout does. */
   readonly limitsPoolWait?: boolean;
   readonly requestTimeoutMs: number;
+  /** Whether the user has set the request timeout. Default: `false`. */
+  readonly hasOwnTimeout?: boolean;
   /** Whether the request timeout is waived for calls to host names that no setting declares as mesh services. */
   readonly sparesUndeclared?: boolean;
   readonly idleTimeoutMs: number;

@@ -56,6 +56,8 @@ export interface AttemptFindings extends JudgedAttempt {
   readonly respondedAtMs?: number | undefined;
   /** Default: `respondedAtMs`. */
   readonly firstByteAtMs?: number | undefined;
+  /** Whether the attempt is a trial of an operation that has moved to a backup. Default: `false`. */
+  readonly isKnownToFail?: boolean;
   /** Default: the balancer of all endpoints picked the endpoint. */
   readonly choice?: { readonly balancer: EndpointBalancer };
 }
@@ -422,7 +424,8 @@ export class UpstreamService {
     const hasFailed =
       verdict === "unanswered" ||
       (scored === "failure" && verdict !== "slow" && cause !== "connect");
-    const isEvidence = hasFailed && !this.health.predatesReturn(load, startedAtMs);
+    const isEvidence =
+      hasFailed && !findings.isKnownToFail && !this.health.predatesReturn(load, startedAtMs);
     if (isAnswer) load.responded(nowMs);
     else if (isEvidence) this.health.failed(load, request, cause, startedAtMs, nowMs);
     this.#scores.ended(load, scored, Math.max(0, firstByteAtMs - startedAtMs), nowMs);

@@ -57,8 +57,8 @@ export interface MeteredConnection {
    * sent nothing.
    */
   readonly isAnswered: boolean;
-  /** Whether the client has sent the latest bytes. Default: `false`. */
-  readonly awaitsReply?: boolean;
+  /** Whether the instance has sent bytes before the client did. Default: `false`. */
+  readonly wasGreeted?: boolean;
   /** Whether the instance's agent expected HTTP, and rejected the client's protocol. */
   readonly isProtocolMismatch?: boolean;
   readonly closeEvent: CloseEvent | undefined;
@@ -68,29 +68,26 @@ export class ConnectionMeter implements MeteredConnection {
   sentBytes = 0;
   receivedBytes = 0;
   isAsked = false;
-  awaitsReply = false;
+  wasGreeted = false;
   closeEvent: CloseEvent | undefined;
   /** Called once, when the instance has sent more than a greeting. */
   onReply: (() => void) | undefined;
-  #hasGreeted = false;
   #hasReplied = false;
 
   get isAnswered(): boolean {
-    return this.#hasReplied || (this.#hasGreeted && !this.isAsked);
+    return this.#hasReplied || (this.wasGreeted && !this.isAsked);
   }
 
   sent(bytes: Uint8Array): void {
     if (this.sentBytes === 0 && isCancelRequest(bytes)) this.#hasReplied = true;
     this.sentBytes += bytes.length;
     this.isAsked ||= bytes.length > 0;
-    this.awaitsReply = true;
   }
 
   received(bytes: Uint8Array): void {
     this.receivedBytes += bytes.length;
-    this.awaitsReply = false;
     if (this.#hasReplied || bytes.length === 0) return;
-    this.#hasGreeted = true;
+    this.wasGreeted ||= !this.isAsked;
     this.#hasReplied = this.isAsked || this.receivedBytes > MAX_GREETING_BYTES;
     if (this.#hasReplied) this.onReply?.();
   }

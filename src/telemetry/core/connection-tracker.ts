@@ -1,15 +1,6 @@
 import { type CloseReason, type ConnectionCounts, NO_CONNECTIONS } from "./connection-counts.ts";
 import type { MeteredConnection } from "./connection-meter.ts";
 
-interface EstablishedCounts {
-  /** The number of open connections, without those that a client has closed and a frozen instance keeps half open. */
-  readonly count: number;
-  /** The bytes that the instance has sent, also on connections that have closed. */
-  readonly repliedBytes: number;
-  /** Whether an open connection, or the one that closed last, has got no reply to its latest bytes. */
-  readonly hasUnanswered: boolean;
-}
-
 function isEstablished({ isAsked, isAnswered }: MeteredConnection): boolean {
   return isAsked && isAnswered;
 }
@@ -22,7 +13,6 @@ export class ConnectionTracker {
   #closedSentBytes = 0;
   #closedReceivedBytes = 0;
   #closedRepliedBytes = 0;
-  #wasLastUnanswered = false;
 
   opened(connection: MeteredConnection): void {
     this.#open.add(connection);
@@ -34,19 +24,14 @@ export class ConnectionTracker {
     this.#closed[reason] += 1;
     this.#closedSentBytes += connection.sentBytes;
     this.#closedReceivedBytes += connection.receivedBytes;
-    if (!isEstablished(connection)) return;
-    this.#closedRepliedBytes += connection.receivedBytes;
-    this.#wasLastUnanswered = connection.awaitsReply === true;
+    if (isEstablished(connection)) this.#closedRepliedBytes += connection.receivedBytes;
   }
 
-  /** Describes the connections on which the instance has replied at least once. */
-  established(): EstablishedCounts {
-    const open = [...this.#open].filter(isEstablished);
-    return {
-      count: open.filter(({ closeEvent }) => closeEvent === undefined).length,
-      repliedBytes: open.reduce((sum, one) => sum + one.receivedBytes, this.#closedRepliedBytes),
-      hasUnanswered: this.#wasLastUnanswered || open.some(({ awaitsReply }) => awaitsReply),
-    };
+  /** The bytes that the instance has sent on connections on which it has replied, including closed ones. */
+  repliedBytes(): number {
+    return [...this.#open]
+      .filter(isEstablished)
+      .reduce((sum, one) => sum + one.receivedBytes, this.#closedRepliedBytes);
   }
 
   /** Returns the totals since the start, including the bytes of connections that are still open. */

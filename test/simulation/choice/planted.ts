@@ -1,10 +1,11 @@
+import { Detour } from "../../../src/proxy/health/core/detour.ts";
 import { FailureRun } from "../../../src/proxy/health/core/failure-run.ts";
 import { RequestRouter } from "../../../src/proxy/request/router.ts";
 import { BackupMoves } from "../../../src/proxy/upstream/backup-moves.ts";
 import { Diversions } from "../../../src/proxy/upstream/diversions.ts";
 import { type PlantedFault, patchMember } from "../breaks.ts";
 import type { Violation } from "./oracle.ts";
-import { hasBackup, isFailure, type Scenario } from "./scenario.ts";
+import { hasBackup, isFailure, isPartialFailure, type Scenario } from "./scenario.ts";
 
 interface ChoiceFault extends PlantedFault {
   /** The violation that the bug must cause. */
@@ -32,6 +33,12 @@ export const PLANTED_CHOICE_FAULTS: Readonly<Record<string, ChoiceFault>> = {
     violation: "missed",
     suits: needsBackup,
     plant: () => patchMember(FailureRun.prototype, "isLasting", () => false),
+  },
+  /** An operation stays at the primaries while they serve any other one. */
+  "never-detours": {
+    violation: "left_failing",
+    suits: (scenario) => hasBackup(scenario) && isPartialFailure(scenario.condition),
+    plant: () => patchMember(Detour.prototype, "diverts", () => false),
   },
   /** Connections to a backup are never closed. */
   "no-return": {

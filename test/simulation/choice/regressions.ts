@@ -5,7 +5,6 @@ import { isEjectedForRequests } from "../../../src/proxy/health/core/trials.ts";
 import { RequestRouting } from "../../../src/proxy/request/request-routing.ts";
 import { Attempt } from "../../../src/proxy/selection/attempt.ts";
 import { Selection } from "../../../src/proxy/selection/selection.ts";
-import { ConnectionTracker } from "../../../src/telemetry/core/connection-tracker.ts";
 import { type PlantedFault, patchMember } from "../breaks.ts";
 import type { Violation } from "./oracle.ts";
 import type { Scenario } from "./scenario.ts";
@@ -50,10 +49,10 @@ export const PLAIN_SCENARIO: Scenario = {
 
 /** Scenarios that random seeds rarely draw, by the behaviour that they require. */
 export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
-  "a half-closed connection does not vouch for a hung instance": {
-    scenario: { traffic: "tcp", gapMs: 100, patienceMs: 300, untilMs: 30_000, endMs: 80_000 },
+  "a missing greeting is silence, and an idle connection does not refute it": {
+    scenario: { traffic: "tcp", awaitsGreeting: true, holdsIdle: true },
     violation: "missed",
-    plant: plantVouchingHalfClose,
+    plant: plantForgottenGreetings,
   },
   "an equal instance gets no early trial while a request still waits at it": {
     scenario: {
@@ -127,8 +126,8 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
     violation: "harmed",
     plant: plantUnnoticedRecovery,
   },
-  "a few errors of one client do not move a quiet service": {
-    scenario: { condition: "broken-customer", isAnonymous: true, gapMs: 2_000, isSteady: false },
+  "a few errors in a row do not move a quiet service": {
+    scenario: { condition: "background-errors", gapMs: 1_000 },
     violation: "harmed",
     plant: plantHastyMove,
   },
@@ -176,11 +175,11 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
   },
 };
 
-function plantVouchingHalfClose(): () => void {
-  const { prototype } = ConnectionTracker;
-  const { established } = prototype;
-  return patchMember(prototype, "established", function (this: ConnectionTracker) {
-    return { ...established.call(this), count: this.read().open };
+function plantForgottenGreetings(): () => void {
+  const { replied } = Attempt.prototype;
+  return patchMember(Attempt.prototype, "replied", function (this: Attempt<never>, nowMs) {
+    replied.call(this, nowMs);
+    this.load.greetingPort = undefined;
   });
 }
 

@@ -50,6 +50,7 @@ export function perProcessConfig(config: ProxyConfig): DataPlaneConfig {
   return {
     ...config,
     limitsPoolWait: isSet(config, "timeouts.connect"),
+    hasOwnTimeout: isSet(config, "timeouts.request"),
     poolSharers: processesSharingLimit(config, "pool.maxConnectionsPerEndpoint"),
   };
 }

@@ -1,9 +1,9 @@
 import type { ConnectionTracker } from "../../../telemetry/core/connection-tracker.ts";
-import { type FailureRun, MOMENT_MS, PATIENCE_MS } from "./failure-run.ts";
+import { type FailureRun, MOMENT_MS } from "./failure-run.ts";
 
 /**
  * Weighs failed TCP connections against those on which the instance has replied. A client that speaks the wrong
- * protocol, or exceeds a connection limit, fails in the same way as all clients of a broken instance.
+ * protocol, or exceeds a connection limit, fails in the same way as all clients of a broken instance. An idle connection proves nothing.
  */
 export class EstablishedConnections {
   readonly #repliedBytes = new WeakMap<FailureRun, number>();
@@ -11,20 +11,14 @@ export class EstablishedConnections {
   /** Starts to look for replies. Most runs end within a moment, and are not worth a walk over all connections. */
   observe(run: FailureRun, connections: ConnectionTracker): void {
     if (run.spanMs >= MOMENT_MS && !this.#repliedBytes.has(run))
-      this.#repliedBytes.set(run, connections.established().repliedBytes);
+      this.#repliedBytes.set(run, connections.repliedBytes());
   }
 
   /** Whether the instance has replied on any connection since the previous call, or else since `observe`. */
   takeReply(run: FailureRun, connections: ConnectionTracker): boolean {
-    const { repliedBytes } = connections.established();
+    const repliedBytes = connections.repliedBytes();
     const former = this.#repliedBytes.get(run) ?? repliedBytes;
     this.#repliedBytes.set(run, repliedBytes);
     return repliedBytes > former;
-  }
-
-  /** Whether established connections are open, and give no lasting sign of trouble. */
-  areUnaffected(run: FailureRun, connections: ConnectionTracker): boolean {
-    const { count, hasUnanswered } = connections.established();
-    return count > 0 && !(hasUnanswered && run.spanMs >= PATIENCE_MS);
   }
 }

@@ -5,10 +5,10 @@ import type { RequestKind } from "./request-kind.ts";
 /** Failures within this time count as one event, such as one page load. */
 export const MOMENT_MS = 1_000;
 
-const LASTING_MOMENTS = 3;
+export const LASTING_MOMENTS = 3;
 
 /** This many errors need not last for `PATIENCE_MS`. Fewer may come from a single client that keeps retrying. */
-const MANY_ERRORS = 20;
+export const MANY_ERRORS = 20;
 
 /** Silence for this long is a failure. Most pauses are shorter, and a hung primary still loses its traffic within 10 s. */
 export const PATIENCE_MS = 8_000;
@@ -17,7 +17,7 @@ export const PATIENCE_MS = 8_000;
 export const SEVERAL_OPERATIONS = 3;
 
 /** Once this many operations or clients have failed, the others are presumed to fail too. */
-const ENOUGH = { operations: 8, clients: 3 };
+export const ENOUGH = { operations: 8, clients: 3 };
 
 /** Counts the separate moments at which something failed. */
 class Moments {

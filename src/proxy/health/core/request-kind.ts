@@ -50,6 +50,11 @@ export function isRepeatable(request: OutboundRequest): boolean {
   return request.canReplay === true && isRead(request);
 }
 
+export function clientOf(request: OutboundRequest, affinity: readonly string[] = []): number {
+  const headers = CLIENT_HEADERS.map((name) => request.header(name));
+  return hash32([request.clientAddress, request.key, ...affinity, ...headers].join());
+}
+
 export function kindOf(
   request: OutboundRequest,
   { hashOn, session }: BalancingConfig,
@@ -58,10 +63,9 @@ export function kindOf(
     if (field === "ip") return "";
     return field === "path" ? withoutQuery(request.path) : headerOrCookieValue(request, field);
   });
-  const headers = CLIENT_HEADERS.map((name) => request.header(name));
   return {
     operation: operationOfRequest(request),
-    client: hash32([request.clientAddress, request.key, ...affinity, ...headers].join()),
+    client: clientOf(request, affinity),
     isWrite: !isRead(request),
   };
 }

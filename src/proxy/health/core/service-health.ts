@@ -269,11 +269,7 @@ export class ServiceHealth {
 
   #isVouchedFor(load: EndpointLoad, run: FailureRun): boolean {
     const connections = this.#connectionsOf(load);
-    if (connections === undefined) return false;
-    return (
-      this.#isInterrupted(load, run, connections) ||
-      this.#established.areUnaffected(run, connections)
-    );
+    return connections !== undefined && this.#isInterrupted(load, run, connections);
   }
 
   #isInterrupted(load: EndpointLoad, run: FailureRun, connections: ConnectionTracker): boolean {

@@ -10,7 +10,7 @@ import { isRead, type OutboundRequest } from "./request-kind.ts";
 export const REQUESTS_PER_TRIAL = 100;
 
 /** This many suffice after the longest backoff. Without any, every request of a rare caller would be a trial. */
-const REQUESTS_PER_LATE_TRIAL = 4;
+export const REQUESTS_PER_LATE_TRIAL = 4;
 
 /** Among equal instances, an ejected one then gets one in this many of its usual turns, as a policy would give it. */
 const TURNS_PER_LATE_TRIAL = 8;
@@ -18,8 +18,8 @@ const TURNS_PER_LATE_TRIAL = 8;
 /** Each further rejection keeps an operation away from the backup for this many times longer. */
 const REJECTION_GROWTH = 4;
 
-/** Limits the operations whose results at a backup are remembered. */
-const MAX_OPERATIONS = 64;
+/** Limits the operations whose results are remembered. */
+export const MAX_OPERATIONS = 64;
 
 /** The statuses with which a standby may turn down a write. Other 4xx statuses concern the request or its client. */
 const STANDBY_STATUSES: ReadonlySet<number> = new Set([403, 405, 409, 421, 423]);
@@ -40,6 +40,11 @@ export function backupResultOf(
   const isOfStandby =
     STANDBY_STATUSES.has(status) || (request.traffic === "grpc" && status === GRPC_STANDBY_STATUS);
   return isOfStandby && !isRead(request) ? "declined" : undefined;
+}
+
+/** How long an operation stays away from a backup that has rejected it this many times. */
+export function rejectionMs(count: number): number {
+  return Math.min(MOMENT_MS * REJECTION_GROWTH ** (count - 1), LONGEST_EJECTION_MS);
 }
 
 interface BackupResults {
@@ -64,7 +69,7 @@ export class TrialSchedule {
    * @param ejectedShare the share of the service's endpoints that are ejected
    */
   isDue(
-    { health, inFlight }: EndpointLoad,
+    { health, inFlight, answeredInFlight }: EndpointLoad,
     isDisplaced: boolean,
     nowMs: number,
     ejectedShare = 1,
@@ -76,7 +81,7 @@ export class TrialSchedule {
       ? REQUESTS_PER_LATE_TRIAL
       : TURNS_PER_LATE_TRIAL / ejectedShare;
     // A request that is still open shows the end of a hang without risking another one.
-    const isWatched = !isDisplaced && health.cause === "silence" && inFlight > 0;
+    const isWatched = !isDisplaced && health.cause === "silence" && inFlight > answeredInFlight;
     if (!isWatched && waitedMs >= LONGEST_EJECTION_MS && this.#requests >= lateRequests)
       return true;
     const isTime = nowMs >= untilMs || (isDisplaced && waitedMs >= trialBackoffMs(0));
@@ -93,11 +98,7 @@ export class TrialSchedule {
   isRejected(operation: string, nowMs: number): boolean {
     const results = this.#atBackup.get(operation);
     if (results === undefined || results.credit >= 0) return false;
-    const forMs = Math.min(
-      MOMENT_MS * REJECTION_GROWTH ** (-results.credit - 1),
-      LONGEST_EJECTION_MS,
-    );
-    return this.#owesTrial || nowMs - results.atMs < forMs;
+    return this.#owesTrial || nowMs - results.atMs < rejectionMs(-results.credit);
   }
 
   /** Like `isRejected`, but without the expiry. */

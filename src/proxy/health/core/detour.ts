@@ -1,0 +1,294 @@
+import { LONGEST_EJECTION_MS } from "../../../balancing/core/ejection-time.ts";
+import { trialBackoffMs } from "../../../balancing/core/endpoint-health.ts";
+import { ENOUGH, LASTING_MOMENTS, MANY_ERRORS, MOMENT_MS, PATIENCE_MS } from "./failure-run.ts";
+import { type OperationFailure, OperationRecord } from "./operation-record.ts";
+import { clientOf, isRead, type OutboundRequest, operationOfRequest } from "./request-kind.ts";
+import {
+  type BackupResult,
+  MAX_OPERATIONS,
+  REQUESTS_PER_LATE_TRIAL,
+  REQUESTS_PER_TRIAL,
+} from "./trial-schedule.ts";
+
+/** Errors move requests only if a service that fails this share of them would have as many in one of 10,000 cases. */
+const USUAL_ERRORS = { share: 0.3, chance: 1e-4 };
+
+/** Successes in a row end the evidence once a failing service would have as many in one of 100 outages. */
+const RECOVERY_CHANCE = 1e-2;
+
+export interface WatchedAttempt {
+  readonly request: OutboundRequest;
+  readonly beganAtMs: number;
+  readonly firstByteAtMs: number | undefined;
+}
+
+/**
+ * Sends the operations that a backend's primaries keep failing to its backup. The primaries are not ejected, so the other
+ * requests keep their policy and their sessions. Only a success of a failing operation refutes the evidence.
+ */
+export class Detour {
+  /** The evidence, for operators. */
+  why = "";
+  readonly #operations = new Map<string, OperationRecord>();
+  /** The attempts at primaries that have not been counted, oldest first. */
+  readonly #open = new Map<WatchedAttempt, OperationRecord>();
+  /** Some of the clients whose failures no success has refuted. */
+  #clients = new Set<number>();
+  #isProven = false;
+  /** The evidence lapses this long after the latest failure, because the failing operations may no longer be requested. */
+  #holdMs = 0;
+  #lapsesAtMs = 0;
+  #failedAtMs = 0;
+  #answeredAtMs = Number.NEGATIVE_INFINITY;
+  /** When the backup last rejected a request, and when it began to serve them. */
+  #rejectedAtMs = Number.NEGATIVE_INFINITY;
+  #servedSinceMs: number | undefined;
+  #successesInARow = 0;
+  #successesToRecover = 0;
+  #triedAtMs = 0;
+  #readTriedAtMs = 0;
+  #requestsSinceTrial = 0;
+  #reviewAtMs = 0;
+  #sampledAtMs = Number.NEGATIVE_INFINITY;
+
+  get isProven(): boolean {
+    return this.#isProven;
+  }
+
+  /** Whether failing operations go to the backup. */
+  get isActive(): boolean {
+    return this.#isProven && this.#failing().some((one) => !one.isRejectedByBackup);
+  }
+
+  /** Whether the backup has taken over a write. All requests then follow, because the backup may hold its own data. */
+  get movesAll(): boolean {
+    return (
+      this.#isProven &&
+      this.#isConfirmed &&
+      this.#failing().some((one) => one.isWrite && one.isBetterAtBackup)
+    );
+  }
+
+  /** Whether the primaries have failed while the backup served. Otherwise, a shared dependency may have come back. */
+  get #isConfirmed(): boolean {
+    return this.#failedAtMs > (this.#servedSinceMs ?? Number.POSITIVE_INFINITY) - MOMENT_MS;
+  }
+
+  operationOf(request: OutboundRequest): OperationRecord {
+    const name = operationOfRequest(request);
+    const known = this.#operations.get(name);
+    if (known !== undefined) return known;
+    if (this.#operations.size === MAX_OPERATIONS) this.#forgetOne();
+    const created = new OperationRecord(!isRead(request));
+    this.#operations.set(name, created);
+    return created;
+  }
+
+  /** Decides whether a request's first attempt goes to the backup. @param isRepeatable whether an error can be made up for */
+  diverts(operation: OperationRecord, isRepeatable: boolean, nowMs: number): boolean {
+    this.review(nowMs);
+    if (!this.#isProven || !operation.mayAskBackup(nowMs)) return false;
+    if (!this.#isFailing(operation)) return this.movesAll;
+    const isFree = isRepeatable && operation.latestFailure !== "silence";
+    if (operation.isRejectedByBackup && (isFree || this.#failedAtMs < this.#rejectedAtMs))
+      return false;
+    return !this.#takesTrial(isFree, nowMs);
+  }
+
+  /** Whether a read that has just failed is repeated at the backup. A failure of one of several primaries is not enough. */
+  repeats(operation: OperationRecord, primaries: number, nowMs: number): boolean {
+    if (operation.failures === 0 || !operation.mayAskBackup(nowMs)) return false;
+    if (this.#isProven) return true;
+    return operation.failures > 2 * (primaries - 1) && nowMs - operation.sinceMs >= MOMENT_MS;
+  }
+
+  /** Records an attempt at a primary. One of `worked`, `failed`, `rejected` and `ended` must follow. */
+  began(attempt: WatchedAttempt, operation: OperationRecord): void {
+    this.#open.set(attempt, operation);
+  }
+
+  worked(attempt: WatchedAttempt, operation: OperationRecord, nowMs: number): void {
+    const { request, beganAtMs, firstByteAtMs = nowMs } = attempt;
+    if (!this.#open.delete(attempt)) return;
+    this.#answeredAtMs = Math.max(this.#answeredAtMs, firstByteAtMs);
+    // A stream that ends now says nothing about failures that came after its first byte.
+    if (operation.failures > 0 && firstByteAtMs < operation.sinceMs) return;
+    if (operation.servedClient === undefined || nowMs - this.#sampledAtMs >= MOMENT_MS) {
+      operation.servedClient = clientOf(request);
+      this.#sampledAtMs = nowMs;
+    }
+    const { failures } = operation;
+    const isComparable = failures > 1;
+    const wasOverload = operation.latestFailure !== "error";
+    if (isComparable && this.#successesInARow++ === 0) this.#expectRecovery();
+    operation.worked(firstByteAtMs - beganAtMs, nowMs);
+    if (!isComparable && !this.#isProven) return;
+    const hasRecovered =
+      isComparable && (wasOverload || this.#successesInARow >= this.#successesToRecover);
+    if (hasRecovered || this.#failing().every((one) => one.failures < 2)) this.#reset();
+    else if (failures > 0) this.hastenTrial();
+    // The operations that have failed more often may be too rare to confirm the recovery.
+    if (failures === 1) this.#lapsesAtMs = Math.min(this.#lapsesAtMs, nowMs + PATIENCE_MS);
+  }
+
+  failed(
+    attempt: WatchedAttempt,
+    operation: OperationRecord,
+    failure: OperationFailure,
+    nowMs: number,
+  ): void {
+    const { request, beganAtMs } = attempt;
+    if (!this.#open.delete(attempt)) return;
+    if (failure === "silence" && !operation.isOverdue(beganAtMs, nowMs)) return;
+    operation.failed(failure, clientOf(request), failure === "silence" ? beganAtMs : nowMs);
+    if (!this.#isProven)
+      this.#clients = new Set([...this.#operations.values()].flatMap((one) => [...one.clients]));
+    this.#failedAtMs = nowMs;
+    this.#successesInARow = 0;
+    if (!this.#isProven) this.#weigh(nowMs);
+    this.#lapsesAtMs = nowMs + this.#holdMs;
+  }
+
+  /** Records a 4xx response, which shows only that the primary runs. */
+  rejected(attempt: WatchedAttempt, operation: OperationRecord, nowMs: number): void {
+    this.#answeredAtMs = nowMs;
+    this.ended(attempt, operation);
+  }
+
+  /** Ends an attempt that proves nothing. If it was a trial, another one follows. */
+  ended(attempt: WatchedAttempt, operation: OperationRecord): void {
+    if (this.#open.delete(attempt) && operation.failures > 0) this.hastenTrial();
+  }
+
+  /** Makes the next request of a failing operation a trial. */
+  hastenTrial(): void {
+    this.#triedAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  backupAnswered(
+    operation: OperationRecord,
+    result: BackupResult | "refused",
+    nowMs: number,
+  ): void {
+    const isNews = this.#servedSinceMs === undefined || operation.isRejectedByBackup;
+    operation.backupAnswered(result, nowMs);
+    if (operation.isRejectedByBackup) this.#rejectedAtMs = nowMs;
+    if (result !== "served" || !isNews) return;
+    this.#servedSinceMs = nowMs;
+    if (!this.#isConfirmed) this.hastenTrial();
+  }
+
+  /** Counts a stream as a success, because it may not end for hours. An open request without a response may be a long poll. */
+  review(nowMs: number): void {
+    if (nowMs < this.#reviewAtMs) return;
+    this.#reviewAtMs = nowMs + MOMENT_MS / 4;
+    if (this.#isProven && nowMs > this.#lapsesAtMs) this.#reset();
+    for (const [attempt, operation] of this.#open) {
+      const { beganAtMs, firstByteAtMs } = attempt;
+      if (nowMs - beganAtMs < MOMENT_MS) return;
+      if (firstByteAtMs !== undefined && nowMs - firstByteAtMs >= MOMENT_MS)
+        this.worked(attempt, operation, nowMs);
+    }
+  }
+
+  /** A page or a customer that has never worked may always have been broken, and says nothing about the primaries. */
+  #isFailing({ failures, servedClient, isWrite }: OperationRecord): boolean {
+    // A write takes all other requests along, so a stray error does not suffice.
+    if (failures < (isWrite ? 2 : 1) || servedClient === undefined) return false;
+    return this.#clients.size >= ENOUGH.clients || this.#clients.has(servedClient);
+  }
+
+  #failing(): OperationRecord[] {
+    return [...this.#operations.values()].filter((one) => this.#isFailing(one));
+  }
+
+  #weigh(nowMs: number): void {
+    // Any operation fails once in a while, so its first failure does not count.
+    const repeated = this.#failing().filter(({ failures }) => failures > 1);
+    const silent = sumOf(repeated.filter((one) => one.latestFailure === "silence"));
+    const errors = sumOf(repeated.filter((one) => one.latestFailure !== "silence"));
+    const patienceMs = errors.failures >= MANY_ERRORS ? 2 * MOMENT_MS : PATIENCE_MS;
+    const hangs = silent.failures >= LASTING_MOMENTS && nowMs - silent.sinceMs >= PATIENCE_MS;
+    if (!hangs && !(nowMs - errors.sinceMs >= patienceMs && areUnusual(errors))) return;
+    const { sinceMs } = hangs ? silent : errors;
+    // Primaries that serve nothing at all are ejected instead.
+    if (this.#answeredAtMs < sinceMs + MOMENT_MS) return;
+    const spanMs = nowMs - sinceMs;
+    const [name] = [...this.#operations].find(([, one]) => one === repeated[0]) ?? [];
+    const others = repeated.length > 1 ? ` and ${repeated.length - 1} more` : "";
+    const what = hangs ? "got no response" : "kept failing";
+    this.why = `the operation ${name}${others} ${what} at the primaries for ${(spanMs / 1_000).toFixed(1)} s`;
+    this.#isProven = true;
+    this.#holdMs = Math.max(2 * LONGEST_EJECTION_MS, spanMs);
+    this.#triedAtMs = nowMs;
+    this.#requestsSinceTrial = 0;
+  }
+
+  /** The more successes the failing operations have had, the more it takes to show that the failure is over. */
+  #expectRecovery(): void {
+    const { failures, successes } = sumOf([...this.#operations.values()]);
+    const count = failures + successes + 2;
+    this.#successesToRecover =
+      this.#isProven && successes === 0
+        ? 1
+        : Math.log(RECOVERY_CHANCE / count) / Math.log((successes + 1) / count);
+  }
+
+  /** @param isFree whether the request is a read that is repeated after an error. Such trials have their own schedule. */
+  #takesTrial(isFree: boolean, nowMs: number): boolean {
+    const waitedMs = nowMs - this.#triedAtMs;
+    const isHastened = waitedMs === Number.POSITIVE_INFINITY;
+    if (isFree && !isHastened) {
+      if (nowMs - this.#readTriedAtMs < MOMENT_MS) return false;
+      this.#readTriedAtMs = nowMs;
+      return true;
+    }
+    const requests = waitedMs >= LONGEST_EJECTION_MS ? REQUESTS_PER_LATE_TRIAL : REQUESTS_PER_TRIAL;
+    const hasWaited = this.#requestsSinceTrial++ >= requests && waitedMs >= trialBackoffMs(0);
+    if (!isHastened && !hasWaited) return false;
+    this.#triedAtMs = nowMs;
+    this.#requestsSinceTrial = 0;
+    return true;
+  }
+
+  #reset(): void {
+    this.#isProven = false;
+    this.#successesInARow = 0;
+    this.#servedSinceMs = undefined;
+    for (const operation of this.#operations.values()) operation.reset();
+  }
+
+  /** Forgets the operation whose latest success is oldest, but none that is failing if another one will do. */
+  #forgetOne(): void {
+    const rank = (one: OperationRecord): number =>
+      this.#isFailing(one) ? Number.MAX_VALUE : one.workedAtMs;
+    const [name] = [...this.#operations].reduce((a, b) => (rank(b[1]) < rank(a[1]) ? b : a));
+    this.#operations.delete(name);
+  }
+}
+
+type Totals = Pick<OperationRecord, "failures" | "successes" | "sinceMs">;
+
+/** Leaves out the first failure of each operation. */
+function sumOf(operations: readonly OperationRecord[]): Totals {
+  const sum = { failures: 0, successes: 0, sinceMs: Number.POSITIVE_INFINITY };
+  for (const { failures, successes, sinceMs } of operations) {
+    if (failures === 0) continue;
+    sum.failures += failures - 1;
+    sum.successes += successes;
+    sum.sinceMs = Math.min(sum.sinceMs, sinceMs);
+  }
+  return sum;
+}
+
+/** Uses Chernoff's bound for the binomial distribution. */
+function areUnusual({ failures, successes }: Totals): boolean {
+  const { share, chance } = USUAL_ERRORS;
+  const count = failures + successes;
+  const surprise = (seen: number, expected: number): number =>
+    seen === 0 ? 0 : seen * Math.log(seen / (count * expected));
+  return (
+    failures > count * share &&
+    surprise(failures, share) + surprise(successes, 1 - share) > -Math.log(chance)
+  );
+}
