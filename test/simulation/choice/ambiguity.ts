@@ -4,6 +4,7 @@ import {
   isHarmless,
   LEAVE,
   mayStay,
+  RETURN,
   type Records,
   returnDeadlineMs,
   TRIALS,
@@ -79,6 +80,15 @@ export const AMBIGUOUS_CLASSES: Readonly<Record<string, AmbiguousClass>> = {
     if (traffic !== "tcp-pool" || gapMs < TRIALS.everyMs / 3) return undefined;
     if (!hasBackup(scenario) || !isFailure(condition)) return undefined;
     return { missed: between(baseline, fromMs, untilMs).length / 2 };
+  },
+  /** A recovered instance looks like a hung one until it gets a trial, whereas the baseline's policy goes on avoiding both. */
+  trials_among_equals: (scenario, baseline) => {
+    const { condition, affected, primaries, balancing, fromMs, untilMs } = scenario;
+    if (condition !== "hangs" || affected === primaries) return undefined;
+    if (!/^(adaptive|peak_ewma)/.test(balancing)) return undefined;
+    const turns = between(baseline, fromMs, untilMs).length / primaries;
+    const trials = Math.min(turns / RETURN.requests, (untilMs - fromMs) / TRIALS.everyMs);
+    return { failed: affected * trials };
   },
   /** The first failures look like a burst, and a rare caller has few other requests. */
   few_requests: (scenario, baseline) => {

@@ -43,7 +43,7 @@ const MAX_REGRET = 0.4;
 export const TRIALS = { first: 1, everyMs: 30_000, maxShare: 0.25 };
 
 /** Traffic must be back after this time, or after this many requests for each primary. */
-const RETURN = { withinMs: 45_000, requests: 10 };
+export const RETURN = { withinMs: 45_000, requests: 10 };
 
 /**
  * An instance without requests is not just unlucky if it gets this many in the baseline. A policy that remembers latency
