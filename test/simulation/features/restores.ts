@@ -28,11 +28,14 @@ export const RESTORES_FEATURE: SimFeature<"store_backup" | "store_restore" | "st
     let backup: StreamContent | undefined;
     /** The replica process that is running a repair. */
     let repairing: SimProcess | undefined;
+    /** Whether a repair has begun since the latest restore. */
+    let hadRepair = false;
     const repair = (): void => {
       if (repairing?.isAlive) return;
-      repairing = repairAtAlarm(world, () => {
+      repairing = repairAtAlarm(world, hadRepair, () => {
         repairing = undefined;
       });
+      hadRepair ||= repairing !== undefined;
     };
     return {
       actions: {
@@ -44,6 +47,7 @@ export const RESTORES_FEATURE: SimFeature<"store_backup" | "store_restore" | "st
           const stream = what % 3 === 0 ? undefined : backup;
           world.say(`JetStream is restored to revision ${stream?.lastRevision ?? "none"}`);
           jetStream.replace(stream, what % 2 === 0);
+          hadRepair = false;
           storeInvariantsOf(world).clearExpectations();
           return true;
         },
@@ -63,9 +67,14 @@ export const RESTORES_FEATURE: SimFeature<"store_backup" | "store_restore" | "st
 
 /**
  * Repairs the store at a replica that reports a replaced stream, and expects that replica's resources to survive.
+ * @param isRepeated whether an earlier repair may have succeeded already, without this replica having noticed yet
  * @returns the replica's process, if any
  */
-function repairAtAlarm(world: SimulatedMesh, ended: () => void): SimProcess | undefined {
+function repairAtAlarm(
+  world: SimulatedMesh,
+  isRepeated: boolean,
+  ended: () => void,
+): SimProcess | undefined {
   const laws = storeInvariantsOf(world);
   const alarmed = world.replicas.filter(
     ({ plane, process }) =>
@@ -85,8 +94,9 @@ function repairAtAlarm(world: SimulatedMesh, ended: () => void): SimProcess | un
   laws.hasRepair = true;
   laws.clearExpectations();
   runOperatorCall(replica, async () => {
+    let writes: number | undefined;
     try {
-      await store.shared?.repair();
+      writes = await store.shared?.repair();
     } catch (error) {
       // The restored resources leave no spare storage, so add storage as the error message advises.
       if (/storage is used up/.test(String(error))) jetStreamOf(world).capacityBytes *= 1.1;
@@ -96,6 +106,8 @@ function repairAtAlarm(world: SimulatedMesh, ended: () => void): SimProcess | un
       ended();
     }
     world.say(`${replica.name} has repaired`);
+    // The changes that were confirmed since the earlier repair must stand.
+    if (isRepeated && writes === 0) return;
     for (const revision of known) laws.expectInEffect(revision, order);
   });
   return replica.process;
