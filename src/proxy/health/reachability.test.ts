@@ -173,15 +173,15 @@ test("an unanswered probe does not eject an endpoint that responds to requests m
 });
 
 test.each([
-  [undefined, 1],
+  ["error", 1],
   ["slow", 0],
 ] as const)(
   "six consecutive failures that are classified as %s cause %d ejections",
-  (excuse, ejections) => {
+  (result, ejections) => {
     const { service, load } = serviceOf("ab").suspect("a");
     for (let i = 0; i < 6; i++) {
       service.begin(load, 0);
-      service.end(load, "failure", 0, 1, { ...ANY_ATTEMPT, verdict: excuse });
+      service.end(load, "failure", 0, 1, { ...ANY_ATTEMPT, result });
     }
     expect([service.stats.ejections, load.failuresInARow]).toEqual([ejections, 6]);
   },
@@ -189,16 +189,16 @@ test.each([
 
 test.each([
   ["an abandoned request", "cancelled", "unanswered", 1, 0],
-  ["four errors", "failure", undefined, 4, 0],
-  ["five errors", "failure", undefined, 5, 1],
+  ["four errors", "failure", "error", 4, 0],
+  ["five errors", "failure", "error", 5, 1],
 ] as const)(
   "missed deadlines of a working endpoint add nothing to the evidence of %s",
-  (_, outcome, verdict, count, ejections) => {
+  (_, outcome, result, count, ejections) => {
     const { service, load } = serviceOf("ab").suspect("a");
     for (let i = 0; i < 7 + count; i++) {
       service.begin(load, 0);
-      if (i < 7) service.end(load, "failure", 0, 1, { ...ANY_ATTEMPT, verdict: "slow" });
-      else service.end(load, outcome, 0, 1, { ...ANY_ATTEMPT, verdict });
+      if (i < 7) service.end(load, "failure", 0, 1, { ...ANY_ATTEMPT, result: "slow" });
+      else service.end(load, outcome, 0, 1, { ...ANY_ATTEMPT, result });
     }
     expect(service.stats.ejections).toBe(ejections);
   },
@@ -208,8 +208,8 @@ test("a success also ends a row of missed deadlines, so that they excuse no late
   const { service, load } = serviceOf("ab").suspect("a");
   for (let i = 0; i < 13; i++) {
     service.begin(load, 0);
-    const verdict = i < 7 ? "slow" : undefined;
-    service.end(load, i === 7 ? "success" : "failure", 0, 1, { ...ANY_ATTEMPT, verdict });
+    if (i < 7) service.end(load, "failure", 0, 1, { ...ANY_ATTEMPT, result: "slow" });
+    else service.end(load, i === 7 ? "success" : "failure", 0, 1);
   }
   expect(service.stats.ejections).toBe(1);
 });

@@ -289,7 +289,7 @@ test.each([
   "impatient clients of $silent silent endpoints out of 4 cause $ejections ejections",
   ({ silent, ejections }) => {
     const { service, begin } = serviceWith(4, []);
-    const unanswered = { ...ANY_ATTEMPT, verdict: "unanswered", cause: "silence" } as const;
+    const unanswered = { ...ANY_ATTEMPT, result: "unanswered" } as const;
     for (let nowMs = 200; nowMs < 20_000; nowMs += 200) {
       const load = begin(nowMs - 200);
       if (firstIds(silent).includes(load.endpoint.id))

@@ -49,7 +49,7 @@ export function staysInQueue(situation: RetrySituation): boolean {
     return false;
   if (!request.canReplay || retryAttempts === 0 || selection.isPinned) return true;
   const { load } = attempt;
-  if (load.isUnreachable && load.health.state === "failed" && service.failsFast) return false;
+  if (load.isUnreachable && load.health.state === "failed" && !service.waitsForBusy) return false;
   if (attempts > retryAttempts) return true;
   const { candidates } = service.choiceOf(selection.subset);
   return candidates.every((other) => other === load || failures.tried.includes(other));
@@ -82,6 +82,6 @@ function hasAttempts(situation: RetrySituation, end: AttemptEndReason, nowMs: nu
   // A client without a proxy also keeps connecting to a server whose listen backlog is full.
   const mayBeBusy = attempt.isConnectTimeout && service.waitsForBusy;
   if (mayBeBusy && nowMs - startedAtMs < service.settings.requestTimeoutMs) return true;
-  const isUnreached = attempt.cause === "connect" || selection.failures.down.includes(attempt.load);
+  const isUnreached = attempt.isUnreached || selection.failures.down.includes(attempt.load);
   return isUnreached && selection.hasUntried(nowMs);
 }

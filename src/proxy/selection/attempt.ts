@@ -1,4 +1,3 @@
-import type { FailureCause } from "../../balancing/core/endpoint-health.ts";
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { LoadReport } from "../../balancing/core/load-report.ts";
 import { isBehindAgent } from "../../shared/core/agent-labels.ts";
@@ -6,12 +5,12 @@ import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/connection-meter.ts";
 import type { AttemptEndReason } from "../core/outcome.ts";
 import type { AttemptLimits, Exchange } from "../exchange.ts";
+import { type AttemptResult, MEANING_OF, PLAIN_RESULT_OF } from "../health/core/attempt-result.ts";
+import { backupResultOf } from "../health/core/backup-record.ts";
 import type { OutboundRequest } from "../health/core/request-kind.ts";
-import { backupResultOf } from "../health/core/trial-schedule.ts";
 import type { SuspectEndpoint } from "../health/reachability.ts";
 import { MAYBE_DOWN_RESULTS, SUSPECT_SILENCE_MS } from "../request/failures.ts";
 import {
-  type AttemptVerdict,
   isAwaitedOn,
   type KnownProtocol,
   mayBeDeadlineMiss,
@@ -23,7 +22,7 @@ import {
 import type { Diversion, DivertedConnection } from "../upstream/diversions.ts";
 import type { AttemptFindings, UpstreamService } from "../upstream/upstream-service.ts";
 import type { Setback } from "./failed-endpoints.ts";
-import type { AttemptResult, RequestDetour } from "./request-detour.ts";
+import type { RequestDetour } from "./request-detour.ts";
 import type { Choice, Selection } from "./selection.ts";
 
 /** A request whose caller reports its progress. Without `isUploaded`, waiting for it is no evidence of anything. */
@@ -44,8 +43,9 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   refusedBy: string | undefined;
   /** Whether connecting took too long, rather than failing. */
   isConnectTimeout = false;
-  verdict: AttemptVerdict | undefined;
-  cause: FailureCause = "errors";
+  /** Whether the request got no connection to the application, even if only because that is busy. */
+  isUnreached = false;
+  result: AttemptResult = "unknown";
   readonly #selection: Selection<Request>;
   /** Set if the attempt goes to a primary that has a backup. */
   readonly #detour: RequestDetour | undefined;
@@ -174,11 +174,10 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
 
   /** Checks for a silent endpoint when the client closes, because a hanging instance may never end the attempt. */
   clientEnded(nowMs: number): void {
-    this.verdict = this.#verdictOn("client-gone", 0, "cancelled", nowMs);
-    if (this.verdict !== "silent" && this.verdict !== "unanswered") return;
+    const result = this.#classify("client-gone", 0, "cancelled", nowMs);
+    if (MEANING_OF[result].ofInstance === undefined) return;
     this.#phase = "judged";
-    this.cause = "silence";
-    this.service.judge(this.load, "cancelled", this.beganAtMs, nowMs, nowMs, this);
+    this.service.judge(this.load, result, this.beganAtMs, nowMs, nowMs, this);
   }
 
   close(why: string): void {
@@ -199,8 +198,8 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   ): AttemptOutcome {
     const { service, load, beganAtMs } = this;
     const outcome = given === "failure" && this.wasCut ? "cancelled" : given;
-    this.verdict = this.#verdictOn(end, status, outcome, nowMs);
-    if (outcome !== "success" || this.verdict !== undefined) this.#findCause(end, status, nowMs);
+    this.result = this.#classify(end, status, outcome, nowMs);
+    if (outcome !== "success") this.#noteWhereItFailed(end, status, nowMs);
     if (this.#phase !== "closed") this.#phase = "ended";
     this.#setAnswered(false);
     if (this.connection !== undefined) this.#countClose(this.connection, nowMs);
@@ -208,13 +207,13 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     if (end === "responded" && load.isUnreachable)
       this.#selection.context.ejections?.answered(this.#suspect(nowMs), beganAtMs);
     service.end(load, outcome, beganAtMs, nowMs, this);
-    this.#reportToDetour(outcome, status, nowMs);
+    this.#reportToDetour(nowMs);
     const isRefused = outcome === "client_error" && this.refusedBy !== undefined;
     if (isRefused) service.stats.refusedByMesh(load);
     const { routing, service: local } = this.#selection;
     routing?.count(isRefused ? "failure" : outcome, respondedAtMs - beganAtMs, service !== local);
     const displaced = service === local ? this.#displaced?.service : local;
-    if (displaced !== undefined) this.#rateBackup(displaced, outcome, status, nowMs);
+    if (displaced !== undefined) this.#rateBackup(displaced, status, nowMs);
     if (end !== "responded") this.#reportReachability(end, outcome, detail, nowMs);
     return outcome;
   }
@@ -224,68 +223,57 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     this.#selection.setBack(this.load, this.#setbackOf(end), nowMs);
   }
 
-  #reportToDetour(outcome: AttemptOutcome, status: number, nowMs: number): void {
-    const hasEndedMove = this.#detour?.ended(this, this.#resultOf(outcome, status), nowMs);
+  #reportToDetour(nowMs: number): void {
+    // A wait says nothing about an operation unless the instance had the whole request.
+    const isUnasked =
+      MEANING_OF[this.result].ofOperation === "silence" && !this.#isAsked(this.request);
+    const hasEndedMove = this.#detour?.ended(this, isUnasked ? "unknown" : this.result, nowMs);
     // The scores from the outage would keep requests away from all but the first primary that has recovered.
     if (hasEndedMove) this.service.healthChanged(this.choice.balancer.primaries);
   }
 
-  #resultOf(outcome: AttemptOutcome, status: number): AttemptResult | undefined {
-    const { cause, verdict } = this;
-    if (outcome === "success") return "worked";
-    if (outcome === "client_error") return "rejected";
-    if (cause === "connect" || verdict === "serving" || this.wasCut) return undefined;
-    if (cause === "silence") return this.#isAsked(this.request) ? "silence" : undefined;
-    if (outcome !== "failure" || verdict === "unknown") return undefined;
-    return status === 503 ? "unavailable" : "error";
-  }
-
   #setbackOf(end: AttemptEndReason): Setback {
-    if (this.cause === "connect")
+    if (this.isUnreached)
       return this.isConnectTimeout && this.service.waitsForBusy ? "busy" : "down";
     if (end === "pool-full")
       return this.load.isUnreachable && !this.service.waitsForBusy ? "down" : "busy";
-    return end === "no-socket" || this.verdict === "serving" ? "busy" : "failed";
+    return end === "no-socket" || this.result === "busy" ? "busy" : "failed";
   }
 
   #isAsked({ isUploaded, isSent, isDelayed }: Request): boolean {
     return isUploaded === true && isSent !== false && isDelayed !== true;
   }
 
-  #verdictOn(
+  #classify(
     end: AttemptEndReason,
     status: number,
     outcome: AttemptOutcome,
     nowMs: number,
-  ): AttemptVerdict | undefined {
+  ): AttemptResult {
     const { service, load, connection, beganAtMs, refusedBy } = this;
-    if (this.wasCut) return undefined;
+    if (this.wasCut) return PLAIN_RESULT_OF[outcome];
     if (this.#phase === "judged" && !(connection?.isAnswered ?? end === "responded"))
-      return "unknown";
+      return "abandoned";
     if (connection !== undefined && this.request.traffic === "tcp")
-      return verdictOnConnection(connection, nowMs - beganAtMs, this.#protocol);
-    if (outcome === "failure")
-      return verdictOnFailure({ end, status, refusedBy, beganAtMs, nowMs }, load, service);
-    const isAbandoned = end === "client-gone" && this.#isAsked(this.request);
-    return isAbandoned ? verdictOnAbandoned(load, beganAtMs, nowMs) : undefined;
+      return verdictOnConnection(connection, nowMs - beganAtMs, this.#protocol, outcome);
+    const hasResponse = this.firstByteAtMs !== undefined;
+    if (outcome === "failure") {
+      const failed = { end, status, refusedBy, hasResponse, beganAtMs, nowMs };
+      return verdictOnFailure(failed, load, service);
+    }
+    const isAbandoned = end === "client-gone" && !hasResponse && this.#isAsked(this.request);
+    return isAbandoned ? verdictOnAbandoned(load, beganAtMs, nowMs) : PLAIN_RESULT_OF[outcome];
   }
 
-  #findCause(end: AttemptEndReason, status: number, nowMs: number): void {
-    const { load, connection } = this;
-    if (end === "connect-failed" || (end === "refused" && this.#isApplicationDown())) {
-      this.cause = "connect";
-      // An older agent reports its own connect timeout as an ordinary failure.
-      this.isConnectTimeout ||= end === "connect-failed" && this.#exceedsConnectTimeout(nowMs);
-    } else if (connection !== undefined) {
-      const isDropped = closeReasonOf(connection, nowMs - this.beganAtMs) === "dropped";
-      this.cause = isDropped ? "errors" : "silence";
-    } else if (this.firstByteAtMs === undefined && mayBeDeadlineMiss(end, status)) {
-      this.cause = "silence";
-    } else {
-      this.cause = "errors";
-      // A response that arrives in one piece does not call `headReceived`.
-      if (end === "responded" && this.firstByteAtMs === undefined) load.answeredAtMs = nowMs;
-    }
+  #noteWhereItFailed(end: AttemptEndReason, status: number, nowMs: number): void {
+    // A response that arrives in one piece does not call `headReceived`.
+    const isUnheard = end === "responded" && (this.connection ?? this.firstByteAtMs) === undefined;
+    if (isUnheard && !mayBeDeadlineMiss(end, status)) this.load.answeredAtMs = nowMs;
+    if (end !== "connect-failed" && !(end === "refused" && this.#isApplicationDown())) return;
+    this.isUnreached = true;
+    if (MEANING_OF[this.result].score === "failure") this.result = "unreachable";
+    // An older agent reports its own connect timeout as an ordinary failure.
+    this.isConnectTimeout ||= end === "connect-failed" && this.#exceedsConnectTimeout(nowMs);
   }
 
   /**
@@ -296,7 +284,7 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     const { service, load } = this;
     const isRepeated = this.#selection.countRefusal();
     if (service.isRemote || load.isUnproven) return true;
-    return isRepeated && this.verdict !== "serving" && isBehindAgent(load.endpoint);
+    return isRepeated && this.result !== "busy" && isBehindAgent(load.endpoint);
   }
 
   /** Ejects or probes the endpoint after a failure that suggests its machine is down. */
@@ -307,12 +295,12 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     nowMs: number,
   ): void {
     const { ejections } = this.#selection.context;
-    if (ejections === undefined || this.verdict === "serving") return;
+    if (ejections === undefined || this.result === "busy") return;
     const waitedMs = nowMs - this.beganAtMs + TIMER_JITTER_MS;
     // The request's own deadline may have cut the connect timeout short.
     const hadTime = !this.isConnectTimeout || this.#exceedsConnectTimeout(nowMs);
     const wasStuck = this.request.isSent === false && waitedMs >= this.service.quickConnectMs;
-    if (this.cause === "connect" && hadTime) {
+    if (this.isUnreached && hadTime) {
       const waitedSinceMs = this.isConnectTimeout ? this.beganAtMs : undefined;
       ejections.connectFailed(this.#suspect(nowMs), detail, waitedSinceMs);
     } else if ((outcome === "failure" || wasStuck) && MAYBE_DOWN_RESULTS.has(end))
@@ -360,22 +348,14 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   }
 
   /** Tells the displaced instances whether the backup is of any use for this kind of request. */
-  #rateBackup(
-    { health }: UpstreamService,
-    outcome: AttemptOutcome,
-    status: number,
-    nowMs: number,
-  ): void {
-    const { request, verdict } = this;
-    const isUnanswered = verdict === "silent" || verdict === "unanswered";
-    const result = backupResultOf(request, isUnanswered ? "failure" : outcome, status);
-    if (result === undefined && outcome === "client_error")
-      this.#selection.detour?.backupAnswered("refused", nowMs);
-    if (result === undefined || this.cause === "connect") return;
+  #rateBackup({ health }: UpstreamService, status: number, nowMs: number): void {
+    const { request } = this;
+    const result = this.isUnreached ? undefined : backupResultOf(request, this.result, status);
+    if (result === undefined) return;
     this.#selection.detour?.backupAnswered(result, nowMs);
     // Requests that returned to the primaries would yield no evidence for moving on to the next group.
-    if (outcome === "failure" && this.#selection.groups?.hasWorkingGroup(this.service, nowMs))
-      return;
-    health.backupAnswered(request, result, nowMs);
+    if (result === "failed" && this.#selection.groups?.hasWorkingGroup(this.service, nowMs)) return;
+    // Without evidence that the primaries have served the operation, such a status may be the right response.
+    if (result !== "refused") health.backupAnswered(request, result, nowMs);
   }
 }

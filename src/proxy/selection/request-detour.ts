@@ -1,12 +1,10 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { AttemptResult } from "../health/core/attempt-result.ts";
+import type { BackupResult } from "../health/core/backup-record.ts";
 import { Detour, type WatchedAttempt } from "../health/core/detour.ts";
-import type { OperationFailure, OperationRecord } from "../health/core/operation-record.ts";
+import type { OperationRecord } from "../health/core/operation-record.ts";
 import type { OutboundRequest } from "../health/core/request-kind.ts";
-import type { BackupResult } from "../health/core/trial-schedule.ts";
 import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
-
-/** `rejected`: the instance has refused the client or its request with a 4xx status. */
-export type AttemptResult = "worked" | "rejected" | OperationFailure;
 
 /** One request's part in the `Detour` of a backend that has a backup, a fallback or a standby group. */
 export class RequestDetour {
@@ -32,7 +30,7 @@ export class RequestDetour {
 
   /** Whether a failure of the request at a primary is already known, and is no reason to eject that primary. */
   get isTrial(): boolean {
-    return this.#isPlanned && this.#operation.failures > 0 && this.#operation.isServedByBackup;
+    return this.#isPlanned && this.#operation.failures > 0 && this.#operation.atBackup.isServing;
   }
 
   /** Whether there is evidence to act on. If ejections or health checks have moved the traffic, they also decide on the trials. */
@@ -66,20 +64,14 @@ export class RequestDetour {
     this.#detour.began(attempt, this.#operation);
   }
 
-  /**
-   * @param result `undefined` if the attempt proves nothing
-   * @returns whether the attempt has ended a move
-   */
-  ended(attempt: WatchedAttempt, result: AttemptResult | undefined, nowMs: number): boolean {
+  /** @returns whether the attempt has ended a move */
+  ended(attempt: WatchedAttempt, result: AttemptResult, nowMs: number): boolean {
     const wasProven = this.#detour.isProven;
-    if (result === undefined) this.#detour.ended(attempt, this.#operation);
-    else if (result === "rejected") this.#detour.rejected(attempt, this.#operation, nowMs);
-    else if (result === "worked") this.#detour.worked(attempt, this.#operation, nowMs);
-    else this.#detour.failed(attempt, this.#operation, result, nowMs);
+    this.#detour.ended(attempt, result, nowMs);
     return wasProven && !this.#detour.isProven;
   }
 
-  backupAnswered(result: BackupResult | "refused", nowMs: number): void {
+  backupAnswered(result: BackupResult, nowMs: number): void {
     if (this.isDiverted) this.#detour.backupAnswered(this.#operation, result, nowMs);
   }
 }

@@ -7,31 +7,38 @@ import { verdictOnAbandoned, verdictOnConnection, verdictOnFailure } from "./att
 const TIMEOUTS = { quickConnectMs: 250, settings: { connectTimeoutMs: 1_000 } };
 
 test.each([
-  ["connect-failed", 1, { respondedAtMs: 1 }, undefined],
-  ["connect-failed", 250, { respondedAtMs: 100 }, "serving"],
-  ["connect-failed", 250, { respondedAtMs: -100 }, undefined],
-  ["connect-failed", 1_000, { respondedAtMs: -100 }, "serving"],
-  ["connect-failed", 1_000, { respondedAtMs: -1_100 }, undefined],
-  ["pool-full", 100, { respondedAtMs: -100 }, "serving"],
+  ["connect-failed", 1, { respondedAtMs: 1 }, "error"],
+  ["connect-failed", 250, { respondedAtMs: 100 }, "busy"],
+  ["connect-failed", 250, { respondedAtMs: -100 }, "error"],
+  ["connect-failed", 1_000, { respondedAtMs: -100 }, "busy"],
+  ["connect-failed", 1_000, { respondedAtMs: -1_100 }, "error"],
+  ["pool-full", 100, { respondedAtMs: -100 }, "busy"],
   ["pool-full", 1_000, {}, "unknown"],
   ["timed-out", 1_000, { succeededAtMs: 100 }, "slow"],
   ["timed-out", 1_000, { shedAtMs: -100 }, "slow"],
-  ["timed-out", 1_000, { succeededAtMs: -100, respondedAtMs: 100 }, undefined],
-  ["reset", 1_000, { succeededAtMs: 100, respondedAtMs: 100, shedAtMs: 100 }, undefined],
+  ["timed-out", 1_000, { succeededAtMs: -100, respondedAtMs: 100 }, "silence"],
+  ["reset", 1_000, { succeededAtMs: 100, respondedAtMs: 100, shedAtMs: 100 }, "error"],
 ] as const)(
   "an attempt that ends with %s after %d ms (endpoint's history: %o) is classified as %s",
   (end, nowMs, times, verdict) => {
     const load = Object.assign(new EndpointLoad(endpointNamed("a")), times);
-    const attempt = { end, status: 0, refusedBy: undefined, beganAtMs: 0, nowMs };
+    const attempt = {
+      end,
+      status: 0,
+      refusedBy: undefined,
+      hasResponse: false,
+      beganAtMs: 0,
+      nowMs,
+    };
     expect(verdictOnFailure(attempt, load, TIMEOUTS)).toBe(verdict);
   },
 );
 
 test.each([
-  [2_000, -1, "silent"],
-  [2_000, 500, undefined],
+  [2_000, -1, "silence"],
+  [2_000, 500, "abandoned"],
   [500, -1, "unanswered"],
-  [50, -1, undefined],
+  [50, -1, "abandoned"],
 ] as const)(
   "a request that its client abandons after %d ms (endpoint's last response: at %d ms) is classified as %s",
   (ms, respondedAtMs, verdict) => {
@@ -41,35 +48,38 @@ test.each([
 );
 
 test.each([
-  ["a served connection that is reset", "asked answered", "reset", 5, true, "serving"],
+  ["a served connection that is reset", "asked answered", "reset", 5, true, "busy"],
   ["an unused connection that is reset", "", "reset", 60_000, true, "unknown"],
   ["a check that only connects", "", "client", 5, true, "unknown"],
-  ["a request that the instance closes", "asked", "instance", 5, true, "silent"],
-  ["a request that the client gives up", "asked", "client", 2_000, true, "silent"],
+  ["a request that the instance closes", "asked", "instance", 5, true, "error"],
+  ["a request that the client gives up", "asked", "client", 2_000, true, "silence"],
   ["a farewell without a reply", "asked", "client", 5, true, "unknown"],
-  ["a connection that is closed at once", "", "instance", 5, false, "silent"],
-  ["a reset before any reply", "asked", "reset", 5, false, "silent"],
-  ["one-way traffic that the client ends", "asked", "client", 60_000, false, "serving"],
-  ["one-way traffic that the instance ends", "asked", "instance", 5, false, undefined],
+  ["a connection that is closed at once", "", "instance", 5, false, "error"],
+  ["a reset before any reply", "asked", "reset", 5, false, "error"],
+  ["one-way traffic that the client ends", "asked", "client", 60_000, false, "worked"],
+  ["one-way traffic that the instance ends", "asked", "instance", 5, false, "worked"],
 ] as const)(
   "a closed TCP connection is judged as evidence of the endpoint's health: %s",
   (_, events, closeEvent, durationMs, hasReplies, verdict) => {
     const [isAsked, isAnswered] = [events.includes("asked"), events.includes("answered")];
     const connection = { sentBytes: 0, receivedBytes: 0, isAsked, isAnswered, closeEvent };
     const protocol = { hasReplies, hasGreetings: false };
-    expect(verdictOnConnection(connection, durationMs, protocol)).toBe(verdict);
+    const outcome = closeEvent === "reset" ? "failure" : "success";
+    expect(verdictOnConnection(connection, durationMs, protocol, outcome)).toBe(verdict);
   },
 );
 
 test.each([
-  [true, 2_000, "silent"],
+  [true, 2_000, "silence"],
   [true, 5, "unknown"],
   [false, 2_000, "unknown"],
 ])(
   "with greetings=%s, a client that leaves after %d ms without any byte gives the verdict %s",
   (hasGreetings, durationMs, verdict) => {
     const protocol = { hasReplies: true, hasGreetings };
-    expect(verdictOnConnection(new ConnectionMeter(), durationMs, protocol)).toBe(verdict);
+    expect(verdictOnConnection(new ConnectionMeter(), durationMs, protocol, "success")).toBe(
+      verdict,
+    );
   },
 );
 
@@ -78,6 +88,6 @@ test("requests that clients abandon at the same moment do not complete a streak 
   const load = Object.assign(new EndpointLoad(endpointNamed("a")), row);
   expect([2_010, 2_200].map((ms) => verdictOnAbandoned(load, 0, ms))).toEqual([
     "unanswered",
-    "silent",
+    "silence",
   ]);
 });

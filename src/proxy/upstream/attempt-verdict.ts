@@ -4,26 +4,11 @@ import { isBehindAgent } from "../../shared/core/agent-labels.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/connection-meter.ts";
 import type { AttemptEndReason } from "../core/outcome.ts";
+import { type AttemptResult, PLAIN_RESULT_OF } from "../health/core/attempt-result.ts";
+import { MOMENT_MS } from "../health/core/failure-run.ts";
 
-/**
- * What an attempt shows about its endpoint's health, where that differs from the outcome in the statistics:
- * - `serving`: the attempt failed, but the application works: it was at capacity, or broke a connection that it had
- *   served. Ejecting an overloaded instance would shift its load to the others.
- * - `slow`: the attempt missed its deadline while other requests succeeded. Lowers the success rate only.
- * - `silent`: the application sent no response before the connection closed. Counts as a failure.
- * - `unanswered`: the client left without a response, but may be the cause. Counts only towards a lasting silence.
- * - `unknown`: the attempt did not test the application.
- */
-export type AttemptVerdict = "serving" | "slow" | "silent" | "unanswered" | "unknown";
-
-/** The minimum wait before an endpoint counts as silent. A client that leaves sooner may just be impatient. */
-const MIN_SILENCE_MS = 1_000;
-
-/** A client that leaves within this time has not waited for a response at all. */
-const MIN_WAIT_MS = 100;
-
-/** Requests that are abandoned within this interval may all belong to one client that has exited. */
-const SAME_EVENT_MS = 100;
+/** Events within this time are one: a client that leaves has not waited, and requests that end may belong to one client. */
+const INSTANT_MS = 100;
 
 /** An overloaded process with a low CPU limit can be silent for this long. */
 const MAX_PAUSE_MS = 2_000;
@@ -36,6 +21,7 @@ interface FailedAttempt {
   readonly status: number;
   /** The cause, if the endpoint's agent refused the request. */
   readonly refusedBy: string | undefined;
+  readonly hasResponse: boolean;
   readonly beganAtMs: number;
   readonly nowMs: number;
 }
@@ -49,31 +35,18 @@ export function mayBeDeadlineMiss(end: AttemptEndReason, status: number): boolea
   return status === 504 || end === "timed-out" || end === "client-gone";
 }
 
-export function outcomeForBalancing(
-  outcome: AttemptOutcome,
-  verdict: AttemptVerdict | undefined,
-): AttemptOutcome {
-  if (verdict === "silent") return "failure";
-  if (verdict === "unknown" || verdict === "unanswered") return "cancelled";
-  // Like a 4xx response, `client_error` lowers the endpoint's share of requests without ejecting it.
-  return verdict === "serving" && outcome === "failure" ? "client_error" : outcome;
-}
-
-/**
- * Judges the endpoint of a fully sent request whose client left before the response. Many clients leave before the
- * timeout.
- */
+/** Classifies a fully sent request whose client left before the response. Many clients leave before the timeout. */
 export function verdictOnAbandoned(
   { respondedAtMs, failedAtMs, failuresInARow }: EndpointLoad,
   beganAtMs: number,
   nowMs: number,
-): AttemptVerdict | undefined {
+): AttemptResult {
   const waitedMs = nowMs - beganAtMs + TIMER_JITTER_MS;
-  if (respondedAtMs >= beganAtMs || waitedMs < MIN_WAIT_MS) return undefined;
+  if (respondedAtMs >= beganAtMs || waitedMs < INSTANT_MS) return "abandoned";
   // Requests that are abandoned together must not complete a failure streak, which would eject the endpoint.
   const isSameEvent =
-    failuresInARow >= OUTLIER_FAILURE_STREAK - 1 && nowMs - failedAtMs < SAME_EVENT_MS;
-  return waitedMs >= MIN_SILENCE_MS && !isSameEvent ? "silent" : "unanswered";
+    failuresInARow >= OUTLIER_FAILURE_STREAK - 1 && nowMs - failedAtMs < INSTANT_MS;
+  return waitedMs >= MOMENT_MS && !isSameEvent ? "silence" : "unanswered";
 }
 
 /** What a caller has learned about a service's TCP protocol. */
@@ -94,19 +67,21 @@ export function verdictOnConnection(
   connection: MeteredConnection,
   durationMs: number,
   protocol: KnownProtocol,
-): AttemptVerdict | undefined {
+  outcome: AttemptOutcome,
+): AttemptResult {
+  const served = outcome === "failure" ? "busy" : PLAIN_RESULT_OF[outcome];
   // A later reset is ignored: a database may reset a whole pool, which must not move its clients to a standby.
-  if (connection.isAnswered) return "serving";
+  if (connection.isAnswered) return served;
   const { isAsked, closeEvent = "client" } = connection;
   const { hasReplies } = protocol;
   const reason = closeReasonOf(connection, durationMs);
   if (reason === "dropped")
-    return hasReplies || !isAsked || closeEvent === "reset" ? "silent" : undefined;
-  if (!hasReplies) return "serving";
+    return hasReplies || !isAsked || closeEvent === "reset" ? "error" : PLAIN_RESULT_OF[outcome];
+  if (!hasReplies) return served;
   const waitedMs = durationMs + TIMER_JITTER_MS;
   const isUnanswered = closeEvent === "client" && isAwaitedOn(connection, protocol);
-  if (!isUnanswered || waitedMs < MIN_WAIT_MS) return "unknown";
-  return waitedMs >= MIN_SILENCE_MS ? "silent" : "unanswered";
+  if (!isUnanswered || waitedMs < INSTANT_MS) return "unknown";
+  return waitedMs >= MOMENT_MS ? "silence" : "unanswered";
 }
 
 /** Distinguishes an overloaded endpoint from a broken one. Updates `load.shedAtMs` if the request was shed. */
@@ -114,21 +89,23 @@ export function verdictOnFailure(
   attempt: FailedAttempt,
   load: EndpointLoad,
   timeouts: ConnectTimeouts,
-): AttemptVerdict | undefined {
-  const { end, status, refusedBy, beganAtMs, nowMs } = attempt;
+): AttemptResult {
+  const { end, status, refusedBy, hasResponse, beganAtMs, nowMs } = attempt;
   if (refusedBy === "overload") {
     load.shedAtMs = nowMs;
-    return "serving";
+    return "busy";
   }
   if (!mayBeDeadlineMiss(end, status)) {
-    if (foundNoRoom(attempt, load, timeouts)) return "serving";
+    if (foundNoRoom(attempt, load, timeouts)) return "busy";
     // A full pool is no evidence, because a slow service also fills it. A hung endpoint is detected by timeouts.
-    return end === "pool-full" ? "unknown" : undefined;
+    if (end === "pool-full") return "unknown";
+    return status === 503 ? "unavailable" : "error";
   }
   const { shedAtMs, succeededAtMs, endpoint } = load;
   // A recent success also counts, because an overloaded agent may stall briefly before it starts to shed requests.
   const workedAtMs = isBehindAgent(endpoint) ? Math.max(shedAtMs, succeededAtMs) : shedAtMs;
-  return succeededAtMs > beganAtMs || nowMs - workedAtMs < MAX_PAUSE_MS ? "slow" : undefined;
+  if (succeededAtMs > beganAtMs || nowMs - workedAtMs < MAX_PAUSE_MS) return "slow";
+  return hasResponse ? "error" : "silence";
 }
 
 function foundNoRoom(

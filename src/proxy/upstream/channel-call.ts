@@ -165,7 +165,7 @@ export class BalancedCall implements ChannelCall {
         if (attempt.end(end, status, outcomeOfHttpStatus(status), detail, nowMs) === "failure")
           attempt.setBack(end, nowMs);
         // gRPC allows only a few attempts, so a call that is refused twice skips the other local instances.
-        if (end === "refused" && ++this.#refusals > 1 && attempt.cause === "connect")
+        if (end === "refused" && ++this.#refusals > 1 && attempt.isUnreached)
           selection.groups?.skipLocal();
       },
     };

@@ -1,4 +1,3 @@
-import type { FailureCause } from "../../balancing/core/endpoint-health.ts";
 import { EndpointLoad, MAX_MEASURED_MS } from "../../balancing/core/endpoint-load.ts";
 import { EndpointScorer } from "../../balancing/core/endpoint-scorer.ts";
 import type { LoadReport } from "../../balancing/core/load-report.ts";
@@ -21,6 +20,7 @@ import { registrationKey } from "../../shared/core/registration-key.ts";
 import { RetryBudget } from "../core/retry-budget.ts";
 import type { AttemptLimits } from "../exchange.ts";
 import type { ExternalAccess } from "../external/external-access.ts";
+import { type AttemptResult, MEANING_OF, PLAIN_RESULT_OF } from "../health/core/attempt-result.ts";
 import { ANY_REQUEST, type OutboundRequest } from "../health/core/request-kind.ts";
 import { ANY_ATTEMPT, type JudgedAttempt, ServiceHealth } from "../health/core/service-health.ts";
 import { StalledRequests } from "../health/core/stalled-requests.ts";
@@ -29,7 +29,6 @@ import type { StandbyGroups } from "../selection/standby-groups.ts";
 import { ServiceStats } from "../telemetry/service-stats.ts";
 import { AllowedSockets } from "./allowed-sockets.ts";
 import { attemptTargetOf } from "./attempt-target.ts";
-import { type AttemptVerdict, outcomeForBalancing } from "./attempt-verdict.ts";
 import { BackupMoves } from "./backup-moves.ts";
 import { DeferredChanges, MIN_STILL_SERVING } from "./deferred-changes.ts";
 import { Diversions } from "./diversions.ts";
@@ -49,9 +48,8 @@ export type { ServiceSettings };
 
 /** What an ended attempt shows about its endpoint, beyond its outcome. */
 export interface AttemptFindings extends JudgedAttempt {
-  readonly verdict?: AttemptVerdict | undefined;
-  /** How the attempt failed, if it did. Default: `errors`. */
-  readonly cause?: FailureCause;
+  /** Default: what the outcome alone suggests. */
+  readonly result?: AttemptResult;
   /** The end of the measured latency: for a stream, when its response began. Default: the attempt's end. */
   readonly respondedAtMs?: number | undefined;
   /** Default: `respondedAtMs`. */
@@ -411,26 +409,24 @@ export class UpstreamService {
   /** Applies an attempt's result to the endpoint's scores and health. A silent attempt is judged before it ends. */
   judge(
     load: EndpointLoad,
-    outcome: AttemptOutcome,
+    result: AttemptResult,
     startedAtMs: number,
     nowMs: number,
     firstByteAtMs: number,
     findings: AttemptFindings,
   ): void {
-    const { verdict, request, cause = "errors" } = findings;
-    const scored = outcomeForBalancing(outcome, verdict);
-    const isAnswer = scored === outcome && (outcome === "success" || outcome === "client_error");
-    // `ReachabilityMonitor` reports connect failures.
-    const hasFailed =
-      verdict === "unanswered" ||
-      (scored === "failure" && verdict !== "slow" && cause !== "connect");
+    const { request } = findings;
+    const { score, ofInstance: cause } = MEANING_OF[result];
+    const isAnswer = result === "worked" || result === "rejected";
     const isEvidence =
-      hasFailed && !findings.isKnownToFail && !this.health.predatesReturn(load, startedAtMs);
+      cause !== undefined &&
+      !findings.isKnownToFail &&
+      !this.health.predatesReturn(load, startedAtMs);
     if (isAnswer) load.responded(nowMs);
     else if (isEvidence) this.health.failed(load, request, cause, startedAtMs, nowMs);
-    this.#scores.ended(load, scored, Math.max(0, firstByteAtMs - startedAtMs), nowMs);
-    if (scored === "success") load.succeededAtMs = nowMs;
-    else if (scored === "failure" && verdict === "slow") load.slowInARow += 1;
+    this.#scores.ended(load, score, Math.max(0, firstByteAtMs - startedAtMs), nowMs);
+    if (result === "worked") load.succeededAtMs = nowMs;
+    else if (result === "slow") load.slowInARow += 1;
     if (isAnswer) this.health.answered(load, request, startedAtMs, firstByteAtMs);
     else if (isEvidence) this.health.judge(load, findings, nowMs);
   }
@@ -451,7 +447,14 @@ export class UpstreamService {
     const { respondedAtMs = nowMs, firstByteAtMs = respondedAtMs, choice } = findings;
     const { policies } = choice?.balancer ?? this.#whole;
     policies.ended(load, outcome, startedAtMs, Math.max(0, firstByteAtMs - startedAtMs));
-    this.judge(load, outcome, startedAtMs, nowMs, firstByteAtMs, findings);
+    this.judge(
+      load,
+      findings.result ?? PLAIN_RESULT_OF[outcome],
+      startedAtMs,
+      nowMs,
+      firstByteAtMs,
+      findings,
+    );
     const responseMs = Math.max(0, respondedAtMs - startedAtMs);
     // A stream may stay silent for a long time by design, so its latency says nothing about the endpoint.
     const isSilentStream = outcome !== "failure" && responseMs > MAX_MEASURED_MS;

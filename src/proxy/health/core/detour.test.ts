@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
+import type { AttemptResult } from "./attempt-result.ts";
+import type { BackupResult } from "./backup-record.ts";
 import { Detour } from "./detour.ts";
-import type { OperationFailure } from "./operation-record.ts";
 import { ANY_REQUEST } from "./request-kind.ts";
-import type { BackupResult } from "./trial-schedule.ts";
 
-type Result = OperationFailure | "worked" | "rejected" | "open";
+type Result = AttemptResult | "open";
 
 /** A caller that sends a request every 100 ms, and polls `GET /health` once a second. */
 function aCaller() {
@@ -14,7 +14,7 @@ function aCaller() {
     detour,
     nowMs: 0,
     primary: (_name: string): Result => "worked",
-    backup: (_name: string): BackupResult | "refused" => "served",
+    backup: (_name: string): BackupResult => "served",
     /** @param name such as `GET /orders` @returns where the request went */
     send(name: string, client = "a"): "primary" | "backup" {
       const [method = "", path = ""] = name.split(" ");
@@ -28,9 +28,8 @@ function aCaller() {
       const result = name === "GET /health" ? "worked" : caller.primary(name);
       const attempt = { request, beganAtMs: nowMs, firstByteAtMs: undefined };
       detour.began(attempt, operation);
-      if (result === "worked") detour.worked(attempt, operation, nowMs + 5);
-      else if (result === "rejected") detour.rejected(attempt, operation, nowMs + 5);
-      else if (result !== "open") detour.failed(attempt, operation, result, nowMs + 50);
+      const tookMs = result === "worked" || result === "rejected" ? 5 : 50;
+      if (result !== "open") detour.ended(attempt, result, nowMs + tookMs);
       return "primary";
     },
     /** Sends the operations in turn. @returns how many of these requests went to the backup */
@@ -75,7 +74,7 @@ test("a stream that ends with an error after it has begun is no failure", () => 
   const stream = { request: ANY_REQUEST, beganAtMs: 2_000, firstByteAtMs: 2_005 };
   detour.began(stream, operation);
   detour.review(4_000);
-  detour.failed(stream, operation, "error", 12_000);
+  detour.ended(stream, "error", 12_000);
   expect(operation.failures).toBe(0);
 });
 

@@ -1,14 +1,11 @@
 import { LONGEST_EJECTION_MS } from "../../../balancing/core/ejection-time.ts";
 import { trialBackoffMs } from "../../../balancing/core/endpoint-health.ts";
+import { type AttemptResult, MEANING_OF, type OperationFailure } from "./attempt-result.ts";
+import type { BackupResult } from "./backup-record.ts";
 import { ENOUGH, LASTING_MOMENTS, MANY_ERRORS, MOMENT_MS, PATIENCE_MS } from "./failure-run.ts";
-import { type OperationFailure, OperationRecord } from "./operation-record.ts";
+import { OperationRecord } from "./operation-record.ts";
 import { clientOf, isRead, type OutboundRequest, operationOfRequest } from "./request-kind.ts";
-import {
-  type BackupResult,
-  MAX_OPERATIONS,
-  REQUESTS_PER_LATE_TRIAL,
-  REQUESTS_PER_TRIAL,
-} from "./trial-schedule.ts";
+import { MAX_OPERATIONS, REQUESTS_PER_LATE_TRIAL, REQUESTS_PER_TRIAL } from "./trial-schedule.ts";
 
 /** Errors move requests only if a service that fails this share of them would have as many in one of 10,000 cases. */
 const USUAL_ERRORS = { share: 0.3, chance: 1e-4 };
@@ -57,7 +54,7 @@ export class Detour {
 
   /** Whether failing operations go to the backup. */
   get isActive(): boolean {
-    return this.#isProven && this.#failing().some((one) => !one.isRejectedByBackup);
+    return this.#isProven && this.#failing().some((one) => !one.atBackup.isRejecting);
   }
 
   /** Whether the backup has taken over a write. All requests then follow, because the backup may hold its own data. */
@@ -87,29 +84,40 @@ export class Detour {
   /** Decides whether a request's first attempt goes to the backup. @param isRepeatable whether an error can be made up for */
   diverts(operation: OperationRecord, isRepeatable: boolean, nowMs: number): boolean {
     this.review(nowMs);
-    if (!this.#isProven || !operation.mayAskBackup(nowMs)) return false;
+    if (!this.#isProven || !operation.atBackup.mayBeAsked(nowMs)) return false;
     if (!this.#isFailing(operation)) return this.movesAll;
     const isFree = isRepeatable && operation.latestFailure !== "silence";
-    if (operation.isRejectedByBackup && (isFree || this.#failedAtMs < this.#rejectedAtMs))
+    if (operation.atBackup.isRejecting && (isFree || this.#failedAtMs < this.#rejectedAtMs))
       return false;
     return !this.#takesTrial(isFree, nowMs);
   }
 
   /** Whether a read that has just failed is repeated at the backup. A failure of one of several primaries is not enough. */
   repeats(operation: OperationRecord, primaries: number, nowMs: number): boolean {
-    if (operation.failures === 0 || !operation.mayAskBackup(nowMs)) return false;
+    if (operation.failures === 0 || !operation.atBackup.mayBeAsked(nowMs)) return false;
     if (this.#isProven) return true;
     return operation.failures > 2 * (primaries - 1) && nowMs - operation.sinceMs >= MOMENT_MS;
   }
 
-  /** Records an attempt at a primary. One of `worked`, `failed`, `rejected` and `ended` must follow. */
+  /** Records an attempt at a primary. One `ended` must follow. */
   began(attempt: WatchedAttempt, operation: OperationRecord): void {
     this.#open.set(attempt, operation);
   }
 
-  worked(attempt: WatchedAttempt, operation: OperationRecord, nowMs: number): void {
+  ended(attempt: WatchedAttempt, result: AttemptResult, nowMs: number): void {
+    const operation = this.#open.get(attempt);
+    if (operation === undefined) return;
+    this.#open.delete(attempt);
+    const failure = MEANING_OF[result].ofOperation;
+    if (result === "rejected") this.#answeredAtMs = nowMs;
+    if (result === "worked") this.#worked(attempt, operation, nowMs);
+    else if (failure !== undefined) this.#failed(attempt, operation, failure, nowMs);
+    // The attempt may have been a trial, and proves nothing.
+    else if (operation.failures > 0) this.hastenTrial();
+  }
+
+  #worked(attempt: WatchedAttempt, operation: OperationRecord, nowMs: number): void {
     const { request, beganAtMs, firstByteAtMs = nowMs } = attempt;
-    if (!this.#open.delete(attempt)) return;
     this.#answeredAtMs = Math.max(this.#answeredAtMs, firstByteAtMs);
     // A stream that ends now says nothing about failures that came after its first byte.
     if (operation.failures > 0 && firstByteAtMs < operation.sinceMs) return;
@@ -131,14 +139,13 @@ export class Detour {
     if (failures === 1) this.#lapsesAtMs = Math.min(this.#lapsesAtMs, nowMs + PATIENCE_MS);
   }
 
-  failed(
+  #failed(
     attempt: WatchedAttempt,
     operation: OperationRecord,
     failure: OperationFailure,
     nowMs: number,
   ): void {
     const { request, beganAtMs } = attempt;
-    if (!this.#open.delete(attempt)) return;
     if (failure === "silence" && !operation.isOverdue(beganAtMs, nowMs)) return;
     operation.failed(failure, clientOf(request), failure === "silence" ? beganAtMs : nowMs);
     if (!this.#isProven)
@@ -149,30 +156,15 @@ export class Detour {
     this.#lapsesAtMs = nowMs + this.#holdMs;
   }
 
-  /** Records a 4xx response, which shows only that the primary runs. */
-  rejected(attempt: WatchedAttempt, operation: OperationRecord, nowMs: number): void {
-    this.#answeredAtMs = nowMs;
-    this.ended(attempt, operation);
-  }
-
-  /** Ends an attempt that proves nothing. If it was a trial, another one follows. */
-  ended(attempt: WatchedAttempt, operation: OperationRecord): void {
-    if (this.#open.delete(attempt) && operation.failures > 0) this.hastenTrial();
-  }
-
   /** Makes the next request of a failing operation a trial. */
   hastenTrial(): void {
     this.#triedAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  backupAnswered(
-    operation: OperationRecord,
-    result: BackupResult | "refused",
-    nowMs: number,
-  ): void {
-    const isNews = this.#servedSinceMs === undefined || operation.isRejectedByBackup;
+  backupAnswered(operation: OperationRecord, result: BackupResult, nowMs: number): void {
+    const isNews = this.#servedSinceMs === undefined || operation.atBackup.isRejecting;
     operation.backupAnswered(result, nowMs);
-    if (operation.isRejectedByBackup) this.#rejectedAtMs = nowMs;
+    if (operation.atBackup.isRejecting) this.#rejectedAtMs = nowMs;
     if (result !== "served" || !isNews) return;
     this.#servedSinceMs = nowMs;
     if (!this.#isConfirmed) this.hastenTrial();
@@ -183,11 +175,11 @@ export class Detour {
     if (nowMs < this.#reviewAtMs) return;
     this.#reviewAtMs = nowMs + MOMENT_MS / 4;
     if (this.#isProven && nowMs > this.#lapsesAtMs) this.#reset();
-    for (const [attempt, operation] of this.#open) {
+    for (const attempt of this.#open.keys()) {
       const { beganAtMs, firstByteAtMs } = attempt;
       if (nowMs - beganAtMs < MOMENT_MS) return;
       if (firstByteAtMs !== undefined && nowMs - firstByteAtMs >= MOMENT_MS)
-        this.worked(attempt, operation, nowMs);
+        this.ended(attempt, "worked", nowMs);
     }
   }
 

@@ -15,12 +15,12 @@ import {
   OUTLIER_FAILURE_STREAK,
 } from "../../../balancing/core/outlier-evidence.ts";
 import type { ConnectionTracker } from "../../../telemetry/core/connection-tracker.ts";
+import type { BackupResult } from "./backup-record.ts";
 import { EstablishedConnections } from "./established-connections.ts";
 import { Evidence, type OpenAttempt } from "./evidence.ts";
 import { type FailureRun, MOMENT_MS } from "./failure-run.ts";
 import { PeerOverload } from "./peer-overload.ts";
 import { ANY_REQUEST, kindOf, type OutboundRequest, operationOfRequest } from "./request-kind.ts";
-import type { BackupResult } from "./trial-schedule.ts";
 import { isEjectedForRequests, Trials, type TriedService } from "./trials.ts";
 
 /** Skipping a larger share of the endpoints needs stronger evidence. Source: Envoy, `max_ejection_percent`. */

@@ -1,10 +1,8 @@
 import { LONGEST_EJECTION_MS } from "../../../balancing/core/ejection-time.ts";
 import { AT_ONCE, trialBackoffMs } from "../../../balancing/core/endpoint-health.ts";
 import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
-import { OUTLIER_FAILURE_STREAK } from "../../../balancing/core/outlier-evidence.ts";
-import type { AttemptOutcome } from "../../../shared/core/attempt-outcome.ts";
+import { BackupRecord, type BackupResult } from "./backup-record.ts";
 import { MOMENT_MS } from "./failure-run.ts";
-import { isRead, type OutboundRequest } from "./request-kind.ts";
 
 /** A trial may fail, so this many other requests come between two scheduled trials. */
 export const REQUESTS_PER_TRIAL = 100;
@@ -15,44 +13,8 @@ export const REQUESTS_PER_LATE_TRIAL = 4;
 /** Among equal instances, an ejected one then gets one in this many of its usual turns, as a policy would give it. */
 const TURNS_PER_LATE_TRIAL = 8;
 
-/** Each further rejection keeps an operation away from the backup for this many times longer. */
-const REJECTION_GROWTH = 4;
-
 /** Limits the operations whose results are remembered. */
 export const MAX_OPERATIONS = 64;
-
-/** The statuses with which a standby may turn down a write. Other 4xx statuses concern the request or its client. */
-const STANDBY_STATUSES: ReadonlySet<number> = new Set([403, 405, 409, 421, 423]);
-
-/** The HTTP equivalent of FAILED_PRECONDITION, which is a gRPC standby's usual status. */
-const GRPC_STANDBY_STATUS = 400;
-
-export type BackupResult = "served" | "declined" | "failed";
-
-/** @returns `undefined` if the attempt does not show whether the backup serves the request's operation */
-export function backupResultOf(
-  request: OutboundRequest,
-  outcome: AttemptOutcome,
-  status: number,
-): BackupResult | undefined {
-  if (outcome === "success") return "served";
-  if (outcome === "failure") return "failed";
-  const isOfStandby =
-    STANDBY_STATUSES.has(status) || (request.traffic === "grpc" && status === GRPC_STANDBY_STATUS);
-  return isOfStandby && !isRead(request) ? "declined" : undefined;
-}
-
-/** How long an operation stays away from a backup that has rejected it this many times. */
-export function rejectionMs(count: number): number {
-  return Math.min(MOMENT_MS * REJECTION_GROWTH ** (count - 1), LONGEST_EJECTION_MS);
-}
-
-interface BackupResults {
-  readonly hasServed: boolean;
-  /** The rejections that are still put down to chance. A backup earns this credit with a success. */
-  readonly credit: number;
-  readonly atMs: number;
-}
 
 /** Decides when a request may test an ejected endpoint of one service. */
 export class TrialSchedule {
@@ -62,7 +24,7 @@ export class TrialSchedule {
   #readAtMs = Number.NEGATIVE_INFINITY;
   /** Whether a backup has rejected a request since the last trial. */
   #owesTrial = false;
-  readonly #atBackup = new Map<string, BackupResults>();
+  readonly #atBackup = new Map<string, BackupRecord>();
 
   /**
    * @param isDisplaced whether the request would otherwise go to a worse place, which suspends the backoff
@@ -96,14 +58,13 @@ export class TrialSchedule {
 
   /** Whether the backup rejects the operation, so that a trial loses nothing. This expires, as a backup can be promoted. */
   isRejected(operation: string, nowMs: number): boolean {
-    const results = this.#atBackup.get(operation);
-    if (results === undefined || results.credit >= 0) return false;
-    return this.#owesTrial || nowMs - results.atMs < rejectionMs(-results.credit);
+    const record = this.#atBackup.get(operation);
+    return record?.isRejecting === true && (this.#owesTrial || !record.mayBeAsked(nowMs));
   }
 
   /** Like `isRejected`, but without the expiry. */
   wasRejected(operation: string): boolean {
-    return (this.#atBackup.get(operation)?.credit ?? 0) < 0;
+    return this.#atBackup.get(operation)?.isRejecting === true;
   }
 
   countRequest(): void {
@@ -121,33 +82,19 @@ export class TrialSchedule {
 
   /** @returns whether the backup has served an operation that it used to reject */
   backupAnswered(operation: string, result: BackupResult, nowMs: number): boolean {
-    const {
-      credit: former = 0,
-      atMs = nowMs,
-      hasServed = false,
-    } = this.#atBackup.get(operation) ?? {};
-    if (result === "declined" && hasServed) return false;
-    const isRejection = result !== "served";
-    // Concurrent requests are one observation.
-    if (isRejection && former < 0 && nowMs - atMs < MOMENT_MS) return false;
-    const credit = isRejection ? former - 1 : OUTLIER_FAILURE_STREAK - 1;
-    this.#owesTrial ||= credit < 0;
+    const record = this.#atBackup.get(operation) ?? new BackupRecord();
+    const wasRejecting = record.isRejecting;
+    this.#owesTrial = record.answered(result, true, nowMs) || this.#owesTrial;
     this.#atBackup.delete(operation);
-    this.#atBackup.set(operation, {
-      hasServed: hasServed || !isRejection,
-      credit,
-      atMs: nowMs,
-    });
+    this.#atBackup.set(operation, record);
     const [oldest = ""] = this.#atBackup.keys();
     if (this.#atBackup.size > MAX_OPERATIONS) this.#atBackup.delete(oldest);
-    return former < 0 && !isRejection;
+    return wasRejecting && !record.isRejecting;
   }
 
-  /** Forgets what the backup has served, because it may be a standby again at the next move. */
   ejectionsEnded(): void {
     this.waiveWait();
-    for (const [operation, { hasServed }] of this.#atBackup)
-      if (hasServed) this.#atBackup.delete(operation);
+    for (const record of this.#atBackup.values()) record.moveEnded();
   }
 
   /** Spares the next trial the wait for other requests. */
