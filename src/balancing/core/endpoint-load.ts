@@ -76,8 +76,6 @@ export class EndpointLoad {
   health: EndpointHealth = SERVING;
   /** The grace period during which sessions stay on a draining endpoint; `undefined` if there is none. */
   sessionDrain: { readonly isOver: boolean } | undefined;
-  /** The TCP port on which the application has sent a greeting before the client's first byte. */
-  greetingPort: number | undefined;
   /** Whether connecting takes longer than is usual in a data centre. If so, the connect timeout is never shortened. */
   isFar = false;
   /** How often the endpoint has become reachable again, which makes its earlier connections useless. */

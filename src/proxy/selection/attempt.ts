@@ -89,8 +89,8 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   }
 
   get #protocol(): KnownProtocol {
-    const hasGreetings = this.load.greetingPort === this.choice.target.port;
-    return { hasReplies: this.service.hasReplies, hasGreetings };
+    const { hasReplies, greetingPorts } = this.service;
+    return { hasReplies, hasGreetings: greetingPorts.has(this.choice.target.portName) };
   }
 
   /** Whether the attempt is open at a primary that has a backup. */
@@ -167,8 +167,9 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   replied(nowMs: number): void {
     if (this.#phase !== "ended") this.#setAnswered(true);
     this.service.hasReplies = true;
-    if (this.connection?.wasGreeted) this.load.greetingPort = this.choice.target.port;
-    else if (this.#protocol.hasGreetings) this.load.greetingPort = undefined;
+    const { portName } = this.choice.target;
+    if (this.connection?.wasGreeted) this.service.greetingPorts.add(portName);
+    else this.service.greetingPorts.delete(portName);
     this.service.answered(this.load, this.request, this.beganAtMs, nowMs);
   }
 

@@ -20,7 +20,7 @@ const DEFAULT_TLS: EndpointTls = { kind: "backend" };
 
 type CachedTarget = AttemptTarget & {
   readonly transportVersion: number;
-  readonly portName: string | undefined;
+  readonly requestedName: string | undefined;
 };
 
 /** Cached targets. A changed endpoint is a new object, so only an entry's TLS settings can become stale. */
@@ -42,7 +42,8 @@ export function attemptTargetOf(
   transport: Transport,
 ): AttemptTarget | undefined {
   const known = targets[traffic].get(endpoint);
-  if (known?.transportVersion === transport.version && known.portName === portName) return known;
+  if (known?.transportVersion === transport.version && known.requestedName === portName)
+    return known;
   const port = choosePort(endpoint.ports, traffic, portName);
   if (port === undefined) return undefined;
   const key = poolKey(service, endpoint.id, endpoint.registrationId);
@@ -59,7 +60,8 @@ export function attemptTargetOf(
     tls,
     isExternal: endpoint.external !== undefined,
     transportVersion: transport.version,
-    portName,
+    portName: port.name,
+    requestedName: portName,
   };
   targets[traffic].set(endpoint, target);
   return target;

@@ -91,6 +91,8 @@ export class UpstreamService {
   isRemote = false;
   /** Whether an instance has ever replied on a TCP connection. Until then, the protocol may be one that has no replies. */
   hasReplies = false;
+  /** The names of the TCP ports on which the latest reply of any instance was a greeting, before the client's first byte. */
+  readonly greetingPorts = new Set<string | undefined>();
   #settings: ServiceSettings;
   #quickLimits: ReturnType<typeof withHandshakeTimeout>;
   #whole: EndpointBalancer;

@@ -11,6 +11,8 @@ export const EXTERNAL_IDLE_SECONDS = 55;
 export interface AttemptTarget {
   readonly address: Address;
   readonly port: number;
+  /** The name under which the port is registered. Default: none. */
+  readonly portName?: string;
   /** The protocol that the endpoint accepts on this port. */
   readonly protocol: Protocol;
   /** Key of the connection pool: identifies one process of one endpoint. */

@@ -54,6 +54,20 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
     violation: "missed",
     plant: plantForgottenGreetings,
   },
+  "a missing greeting is silence even at an instance that has never been used": {
+    scenario: {
+      traffic: "tcp",
+      awaitsGreeting: true,
+      layout: "equals",
+      primaries: 5,
+      affected: 4,
+      customers: 20,
+      balancing: "source_hash",
+      fromMs: 600,
+    },
+    violation: "missed",
+    plant: plantGreetingsOfOneInstance,
+  },
   "an equal instance gets no early trial while a request still waits at it": {
     scenario: {
       traffic: "tcp",
@@ -179,8 +193,21 @@ function plantForgottenGreetings(): () => void {
   const { replied } = Attempt.prototype;
   return patchMember(Attempt.prototype, "replied", function (this: Attempt<never>, nowMs) {
     replied.call(this, nowMs);
-    this.load.greetingPort = undefined;
+    this.service.greetingPorts.clear();
   });
+}
+
+/** Forgets the greetings as soon as a connection goes to another instance than the one that sent them. */
+function plantGreetingsOfOneInstance(): () => void {
+  const { connectionOpened } = Attempt.prototype;
+  return patchMember(
+    Attempt.prototype,
+    "connectionOpened",
+    function (this: Attempt<never>, ...all) {
+      if (this.load.answeredAtMs < 0) this.service.greetingPorts.clear();
+      connectionOpened.apply(this, all);
+    },
+  );
 }
 
 function plantUnwatchedTrials(): () => void {
