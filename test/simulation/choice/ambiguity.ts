@@ -115,10 +115,15 @@ export const AMBIGUOUS_CLASSES: Readonly<Record<string, AmbiguousClass>> = {
     const { isClosedLoop, paths, fromMs, untilMs } = scenario;
     if (!isClosedLoop || !hasBackup(scenario)) return undefined;
     const hung = baseline.filter(({ result }) => result !== "ok" && result !== "blocked");
+    const first = hung.slice(0, 2 * paths + EVIDENCE.failures);
+    const during = between(baseline, fromMs, untilMs);
+    const blocked = during.filter(({ arrival: { customer, atMs } }) =>
+      first.some(({ arrival, endedAtMs }) => arrival.customer === customer && atMs < endedAtMs),
+    );
+    const early = between(baseline, fromMs, hung[first.length]?.arrival.atMs ?? untilMs);
     // Writes that the backup rejects go on waiting at the primaries, as they must in a long pause.
-    if (losesWrites(scenario)) return { regretted: between(baseline, fromMs, untilMs).length / 4 };
-    const dueAtMs = hung[2 * paths + EVIDENCE.failures]?.arrival.atMs ?? untilMs;
-    return { regretted: between(baseline, fromMs, dueAtMs).length };
+    const behindWrites = losesWrites(scenario) ? during.length / 4 : 0;
+    return { regretted: new Set([...early, ...blocked]).size + behindWrites };
   },
   /** At first, the failure of half of the queries looks like that of 30 %, which is one of the harmless conditions. */
   few_queries: ({ condition, fromMs, untilMs }, baseline) => {
