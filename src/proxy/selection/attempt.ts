@@ -7,7 +7,7 @@ import type { AttemptEndReason } from "../core/outcome.ts";
 import type { AttemptLimits, Exchange } from "../exchange.ts";
 import { type AttemptResult, MEANING_OF, PLAIN_RESULT_OF } from "../health/core/attempt-result.ts";
 import { backupResultOf } from "../health/core/backup-record.ts";
-import type { OutboundRequest } from "../health/core/request-kind.ts";
+import { clientOf, type OutboundRequest } from "../health/core/request-kind.ts";
 import type { SuspectEndpoint } from "../health/reachability.ts";
 import { MAYBE_DOWN_RESULTS, SUSPECT_SILENCE_MS } from "../request/failures.ts";
 import {
@@ -77,6 +77,10 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
 
   get request(): Request {
     return this.#selection.request;
+  }
+
+  get client(): number {
+    return clientOf(this.request, this.service.settings.session);
   }
 
   get isAwaited(): boolean {

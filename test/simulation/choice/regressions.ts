@@ -1,3 +1,5 @@
+import { BackupRecord } from "../../../src/proxy/health/core/backup-record.ts";
+import { Evidence } from "../../../src/proxy/health/core/evidence.ts";
 import { FailureRun } from "../../../src/proxy/health/core/failure-run.ts";
 import { ServiceHealth } from "../../../src/proxy/health/core/service-health.ts";
 import { TrialSchedule } from "../../../src/proxy/health/core/trial-schedule.ts";
@@ -97,6 +99,23 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
     violation: "missed",
     plant: plantForgottenOperation,
   },
+  "a session leaves an instance at which its only page has worked, although others were served since":
+    {
+      scenario: {
+        condition: "errors",
+        layout: "equals",
+        primaries: 2,
+        balancing: "round_robin?session=header:home",
+        side: "polls",
+        paths: 2,
+        writeShare: 0.5,
+        gapMs: 1_000,
+        isSteady: false,
+        fromMs: 24_000,
+      },
+      violation: "missed",
+      plant: plantOperationsOfPriority,
+    },
   "the sessions of all failed primaries move to a fallback subset": {
     scenario: {
       condition: "errors",
@@ -139,6 +158,21 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
     },
     violation: "harmed",
     plant: plantUnnoticedRecovery,
+  },
+  "few writes test a backup that hangs too, and then rejects them": {
+    scenario: {
+      condition: "database-hangs",
+      side: "polls",
+      gapMs: 100,
+      writeShare: 0.1,
+      patienceMs: 30_000,
+      readOnlyStatus: 500,
+      isEverywhere: true,
+      untilMs: 33_000,
+      endMs: 85_000,
+    },
+    violation: "harmed",
+    plant: () => patchMember(BackupRecord.prototype, "admitsTest", () => true),
   },
   "a few errors in a row do not move a quiet service": {
     scenario: { condition: "background-errors", gapMs: 1_000 },
@@ -222,6 +256,15 @@ function plantForgottenOperation(): () => void {
   const { isBroad } = FailureRun.prototype;
   return patchMember(FailureRun.prototype, "isBroad", function (this: FailureRun) {
     return isBroad.call(this, undefined);
+  });
+}
+
+/** Credits each success to a copy of its endpoint, so that only the priority's latest operations are known to have worked. */
+function plantOperationsOfPriority(): () => void {
+  const { answered } = Evidence.prototype;
+  return patchMember(Evidence.prototype, "answered", function (this: Evidence, load, ...rest) {
+    this.forget(load);
+    answered.call(this, Object.create(load), ...rest);
   });
 }
 

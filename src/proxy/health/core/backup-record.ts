@@ -1,6 +1,6 @@
 import { LONGEST_EJECTION_MS } from "../../../balancing/core/ejection-time.ts";
 import { type AttemptResult, MEANING_OF } from "./attempt-result.ts";
-import { LASTING_MOMENTS, MOMENT_MS } from "./failure-run.ts";
+import { LASTING_MOMENTS, MOMENT_MS, PATIENCE_MS } from "./failure-run.ts";
 import { isRead, type OutboundRequest } from "./request-kind.ts";
 
 /** An operation is not failing, at the primaries or at a backup, while at most this share of its requests fails. */
@@ -43,6 +43,7 @@ export class BackupRecord {
   #refusalsInARow = 0;
   #rejections = 0;
   #retryAtMs = Number.NEGATIVE_INFINITY;
+  #testedAtMs = Number.NEGATIVE_INFINITY;
 
   get isServing(): boolean {
     return this.#credit > 0;
@@ -62,11 +63,20 @@ export class BackupRecord {
     return !this.isRejecting || nowMs >= this.#retryAtMs;
   }
 
+  /** Admits all requests once the backup serves them, and until then one for each lasting silence. */
+  admitsTest(nowMs: number): boolean {
+    if (this.isServing) return true;
+    if (nowMs - this.#testedAtMs < PATIENCE_MS) return false;
+    this.#testedAtMs = nowMs;
+    return true;
+  }
+
   /**
    * @param isOnlyHope whether the primaries fail every such request, so that asking again soon risks nothing
    * @returns whether the result is a new rejection
    */
   answered(result: BackupResult, isOnlyHope: boolean, nowMs: number): boolean {
+    this.#testedAtMs = Number.NEGATIVE_INFINITY;
     this.#refusalsInARow = result === "refused" ? this.#refusalsInARow + 1 : 0;
     if (result === "refused" && this.#refusalsInARow < LASTING_MOMENTS) return false;
     if (result === "served") {

@@ -3,7 +3,7 @@ import { seededRandom } from "../../../../test/support/determinism/seeded-random
 import type { AttemptResult } from "./attempt-result.ts";
 import type { BackupResult } from "./backup-record.ts";
 import { Detour } from "./detour.ts";
-import { ANY_REQUEST } from "./request-kind.ts";
+import { ANY_REQUEST, clientOf } from "./request-kind.ts";
 
 type Result = AttemptResult | "open";
 
@@ -26,7 +26,7 @@ function aCaller() {
         return "backup";
       }
       const result = name === "GET /health" ? "worked" : caller.primary(name);
-      const attempt = { request, beganAtMs: nowMs, firstByteAtMs: undefined };
+      const attempt = { client: clientOf(request), beganAtMs: nowMs, firstByteAtMs: undefined };
       detour.began(attempt, operation);
       const tookMs = result === "worked" || result === "rejected" ? 5 : 50;
       if (result !== "open") detour.ended(attempt, result, nowMs + tookMs);
@@ -71,7 +71,7 @@ test("requests that stay open beside working ones move nothing, because they may
 test("a stream that ends with an error after it has begun is no failure", () => {
   const { detour } = aCaller();
   const operation = detour.operationOf(ANY_REQUEST);
-  const stream = { request: ANY_REQUEST, beganAtMs: 2_000, firstByteAtMs: 2_005 };
+  const stream = { client: 1, beganAtMs: 2_000, firstByteAtMs: 2_005 };
   detour.began(stream, operation);
   detour.review(4_000);
   detour.ended(stream, "error", 12_000);

@@ -4,7 +4,7 @@ import { type AttemptResult, MEANING_OF, type OperationFailure } from "./attempt
 import type { BackupResult } from "./backup-record.ts";
 import { ENOUGH, LASTING_MOMENTS, MANY_ERRORS, MOMENT_MS, PATIENCE_MS } from "./failure-run.ts";
 import { OperationRecord } from "./operation-record.ts";
-import { clientOf, isRead, type OutboundRequest, operationOfRequest } from "./request-kind.ts";
+import { isRead, type OutboundRequest, operationOfRequest } from "./request-kind.ts";
 import { MAX_OPERATIONS, REQUESTS_PER_LATE_TRIAL, REQUESTS_PER_TRIAL } from "./trial-schedule.ts";
 
 /** Errors move requests only if a service that fails this share of them would have as many in one of 10,000 cases. */
@@ -14,7 +14,8 @@ const USUAL_ERRORS = { share: 0.3, chance: 1e-4 };
 const RECOVERY_CHANCE = 1e-2;
 
 export interface WatchedAttempt {
-  readonly request: OutboundRequest;
+  /** See `clientOf`. */
+  readonly client: number;
   readonly beganAtMs: number;
   readonly firstByteAtMs: number | undefined;
 }
@@ -89,7 +90,13 @@ export class Detour {
     const isFree = isRepeatable && operation.latestFailure !== "silence";
     if (operation.atBackup.isRejecting && (isFree || this.#failedAtMs < this.#rejectedAtMs))
       return false;
-    return !this.#takesTrial(isFree, nowMs);
+    if (this.#takesTrial(isFree, nowMs)) return false;
+    // A write that waits at the primaries may yet succeed, so only one at a time tests a backup that may reject it.
+    return (
+      !operation.isWrite ||
+      operation.latestFailure !== "silence" ||
+      operation.atBackup.admitsTest(nowMs)
+    );
   }
 
   /** Whether a read that has just failed is repeated at the backup. A failure of one of several primaries is not enough. */
@@ -117,12 +124,12 @@ export class Detour {
   }
 
   #worked(attempt: WatchedAttempt, operation: OperationRecord, nowMs: number): void {
-    const { request, beganAtMs, firstByteAtMs = nowMs } = attempt;
+    const { beganAtMs, firstByteAtMs = nowMs } = attempt;
     this.#answeredAtMs = Math.max(this.#answeredAtMs, firstByteAtMs);
     // A stream that ends now says nothing about failures that came after its first byte.
     if (operation.failures > 0 && firstByteAtMs < operation.sinceMs) return;
     if (operation.servedClient === undefined || nowMs - this.#sampledAtMs >= MOMENT_MS) {
-      operation.servedClient = clientOf(request);
+      operation.servedClient = attempt.client;
       this.#sampledAtMs = nowMs;
     }
     const { failures } = operation;
@@ -145,9 +152,9 @@ export class Detour {
     failure: OperationFailure,
     nowMs: number,
   ): void {
-    const { request, beganAtMs } = attempt;
+    const { client, beganAtMs } = attempt;
     if (failure === "silence" && !operation.isOverdue(beganAtMs, nowMs)) return;
-    operation.failed(failure, clientOf(request), failure === "silence" ? beganAtMs : nowMs);
+    operation.failed(failure, client, failure === "silence" ? beganAtMs : nowMs);
     if (!this.#isProven)
       this.#clients = new Set([...this.#operations.values()].flatMap((one) => [...one.clients]));
     this.#failedAtMs = nowMs;

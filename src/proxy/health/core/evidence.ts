@@ -38,6 +38,8 @@ export class Evidence {
   readonly #runs = new Map<EndpointLoad, FailureRun>();
   readonly #waits = new Map<EndpointLoad, Wait[]>();
   readonly #priorities: PriorityEvidence[] = [];
+  /** The latest sampled success of each endpoint, whose sessions may use other operations than those of its peers. */
+  readonly #served = new WeakMap<EndpointLoad, string>();
   /** When each operation last succeeded after more than `PATIENCE_MS`. Waiting for such an operation is normal. */
   readonly #slow = new Map<string, number>();
 
@@ -71,7 +73,8 @@ export class Evidence {
 
   isBroad(load: EndpointLoad): boolean {
     const { run, servedEarlier } = this.#priorityOf(load);
-    return [this.runOf(load), run].some((one) => one?.isBroad(servedEarlier));
+    const served = [servedEarlier, this.#served.get(load)];
+    return [this.runOf(load), run].some((one) => served.some((name) => one?.isBroad(name)));
   }
 
   covers(load: EndpointLoad, kind: RequestKind): boolean {
@@ -113,6 +116,7 @@ export class Evidence {
       const operation = operationOfRequest(request);
       if (operation !== priority.servedOperation) priority.servedEarlier = priority.servedOperation;
       priority.servedOperation = operation;
+      this.#served.set(load, operation);
     }
   }
 

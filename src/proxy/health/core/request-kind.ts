@@ -35,7 +35,7 @@ export const ANY_REQUEST: OutboundRequest = {
 /** The safe methods. Source: RFC 9110, 9.2.1. */
 const READS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
 
-const CLIENT_HEADERS = ["authorization", "cookie", "x-forwarded-for"];
+const CLIENT_HEADERS = ["authorization", "x-forwarded-for"];
 
 export function operationOfRequest({ traffic, method, path }: OutboundRequest): string {
   return operationOf(traffic, method, path);
@@ -50,22 +50,28 @@ export function isRepeatable(request: OutboundRequest): boolean {
   return request.canReplay === true && isRead(request);
 }
 
-export function clientOf(request: OutboundRequest, affinity: readonly string[] = []): number {
+/** @param session the field of the session token, which is left out, because it changes whenever a client moves */
+export function clientOf(request: OutboundRequest, session = "", hashKey = ""): number {
+  const own = session.startsWith("cookie:") ? session.slice("cookie:".length) : undefined;
+  const isToken = (pair: string): boolean =>
+    own !== undefined && (pair.startsWith(`${own}=`) || pair.startsWith(`${own}.`));
+  const cookies = request
+    .header("cookie")
+    .split(/[;,] */)
+    .filter((pair) => pair !== "" && !isToken(pair));
   const headers = CLIENT_HEADERS.map((name) => request.header(name));
-  return hash32([request.clientAddress, request.key, ...affinity, ...headers].join());
+  return hash32([request.clientAddress, request.key, hashKey, ...headers, ...cookies].join());
 }
 
 export function kindOf(
   request: OutboundRequest,
-  { hashOn, session }: BalancingConfig,
+  { hashOn = "ip", session }: BalancingConfig,
 ): RequestKind {
-  const affinity = [hashOn, session].map((field = "ip") => {
-    if (field === "ip") return "";
-    return field === "path" ? withoutQuery(request.path) : headerOrCookieValue(request, field);
-  });
+  const hashKey =
+    hashOn === "path" ? withoutQuery(request.path) : headerOrCookieValue(request, hashOn);
   return {
     operation: operationOfRequest(request),
-    client: clientOf(request, affinity),
+    client: clientOf(request, session, hashKey),
     isWrite: !isRead(request),
   };
 }
