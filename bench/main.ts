@@ -1,4 +1,4 @@
-/** `npm run bench -- NAME [--json] [--quick | --long] [--rounds N] [--runs N] [--only PART] [--watchers N] [--beside COMMIT]`. */
+/** `npm run bench -- NAME [--json] [--quick | --long] [--rounds N] [--runs N] [--only PART] [--watchers N] [--beside COMMIT] [--seed N]`. */
 
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
@@ -16,6 +16,8 @@ interface BenchOptions {
   readonly watchers: number;
   /** The commit to compare with. */
   readonly beside: string | undefined;
+  /** Selects the scenarios of the regret benchmark. Default: a fresh seed for each run. */
+  readonly seed: number | undefined;
   readonly say: (line: string) => void;
 }
 
@@ -43,6 +45,7 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   regions: async (options) => (await import("./regions/regions.ts")).regions(options),
   registries: async (options) => (await import("./registries/registries.ts")).registries(options),
   register: async (options) => (await import("./register/register.ts")).register(options),
+  regret: async (options) => (await import("./regret/regret.ts")).regret(options),
   routes: async (options) => (await import("./routes/routes.ts")).routes(options),
   scale: async (options) => (await import("./scale/scale.ts")).scale(options),
   sidecar: async (options) => (await import("./sidecar/sidecar.ts")).sidecar(options),
@@ -59,7 +62,7 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
 
 const COMPARING = ["cost", "join", "storm", "versus"];
 
-const USAGE = `usage: npm run bench -- ${Object.keys(BENCHES).join("|")} [--json] [--quick | --long] [--rounds N] [--runs N] [--only PART] [--watchers N] [--beside COMMIT]`;
+const USAGE = `usage: npm run bench -- ${Object.keys(BENCHES).join("|")} [--json] [--quick | --long] [--rounds N] [--runs N] [--only PART] [--watchers N] [--beside COMMIT] [--seed N]`;
 
 /** The number of rounds with `--long`, and for benchmarks that `ROUNDS` does not list. */
 const LONG_ROUNDS = 21;
@@ -120,6 +123,7 @@ async function main(): Promise<number> {
       long: { type: "boolean", default: false },
       watchers: { type: "string", default: "0" },
       beside: { type: "string" },
+      seed: { type: "string" },
     },
   });
   const name = positionals[0] ?? "";
@@ -128,6 +132,9 @@ async function main(): Promise<number> {
   const { only, quick, long, beside } = values;
   if (beside !== undefined && !COMPARING.includes(name))
     return refuse(`only ${COMPARING.join(", ")} take --beside`);
+  if (values.seed !== undefined && (name !== "regret" || !/^\d+$/.test(values.seed)))
+    return refuse("only regret takes --seed, which needs a number");
+  const seed = values.seed === undefined ? undefined : Number(values.seed);
   if (quick && long) return refuse("--quick and --long exclude each other");
   const preset = long ? undefined : ROUNDS[name]?.[quick ? "quick" : "usual"];
   const rounds = Number(values.rounds ?? preset ?? LONG_ROUNDS);
@@ -139,7 +146,7 @@ async function main(): Promise<number> {
   const results: BenchResult[] = [];
   while (results.length < Number(values.runs)) {
     say(`bench ${name}, run ${results.length + 1} of ${values.runs}`);
-    results.push(await bench({ rounds, only, quick, long, watchers, beside, say }));
+    results.push(await bench({ rounds, only, quick, long, watchers, beside, seed, say }));
   }
   print(name, results, values.json);
   return 0;

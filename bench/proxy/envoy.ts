@@ -37,6 +37,8 @@ interface ListenerOptions {
   readonly routes?: (cluster: string) => readonly object[];
   /** Further fields of each endpoint. */
   readonly endpoint?: (index: number) => object;
+  /** Makes each backend a backup of those before it. */
+  readonly hasPriorities?: boolean;
 }
 
 /**
@@ -127,6 +129,9 @@ export function balancer(
     ...listenerOptions.endpoint?.(index),
     endpoint: { address: socketAddress(Number(backend.split(":")[1])) },
   }));
+  const groups = listenerOptions.hasPriorities
+    ? endpoints.map((one, priority) => ({ priority, lb_endpoints: [one] }))
+    : [{ lb_endpoints: endpoints }];
   const relay = {
     "@type": `${TYPES}.network.tcp_proxy.v3.TcpProxy`,
     stat_prefix: "in",
@@ -145,7 +150,7 @@ export function balancer(
       type: "STATIC",
       lb_policy: "LEAST_REQUEST",
       ...clusterOptions,
-      load_assignment: { cluster_name: name, endpoints: [{ lb_endpoints: endpoints }] },
+      load_assignment: { cluster_name: name, endpoints: groups },
     },
   };
 }

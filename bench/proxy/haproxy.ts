@@ -38,13 +38,18 @@ export async function startHaproxy(
   balance: "roundrobin" | "leastconn",
   more: MoreOptions = {},
 ): Promise<RunningProxy> {
+  const text = configuration(backends, ports, balance, more);
+  return startConfiguredHaproxy(text, `127.0.0.1:${ports[0]}`);
+}
+
+/** @param address any address of a frontend, which shows when HAProxy has started */
+export async function startConfiguredHaproxy(text: string, address: string): Promise<RunningProxy> {
   const binary = BINARIES.find((path) => existsSync(path));
   if (binary === undefined)
     throw new Error("haproxy is not installed; try: apt-get install haproxy");
-  const address = `127.0.0.1:${ports[0]}`;
   const directory = mkdtempSync(join(tmpdir(), "weir-bench-haproxy-"));
   const config = join(directory, "haproxy.cfg");
-  writeFileSync(config, configuration(backends, ports, balance, more));
+  writeFileSync(config, text);
   const proxy = await startProgram("haproxy", [binary, "-db", "-q", "-f", config], address);
   return {
     ...proxy,
