@@ -48,7 +48,7 @@ export async function regret({
     ...peers.map((name, index) => summarize(`${name}_`, scenarios, others[index] ?? [])),
   );
   const best = Math.min(...peers.map((name) => ofPeers[`${name}_regret`] ?? 0));
-  const overBest = peers.length > 0 ? rounded((figures.regret ?? 0) / best) : null;
+  const overBest = peers.length > 0 ? rounded((figures["regret"] ?? 0) / best) : null;
   return {
     figures: { scenarios: scenarios.length, regret_over_best: overBest, ...figures },
     peers: ofPeers,
