@@ -100,10 +100,10 @@ export function backupMoveNotes(
   }
   if (backupMoves.some(({ isAtBackup }) => isAtBackup))
     notes.push(
-      "a primary that fails only some operations or clients keeps the others",
+      "operations that work stay at the primaries, unless the evidence says that all requests follow",
       agent === undefined
         ? "the shares shown follow health checks alone, and omit the callers' own ejections"
-        : "NEXT divides only this service's requests, and omits a Route's subsets and fallbacks",
+        : "NEXT divides only this service's requests, and omits moved operations and a Route's subsets and fallbacks",
     );
   return notes.map(printable);
 }

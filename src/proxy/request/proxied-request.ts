@@ -403,7 +403,7 @@ export class ProxiedRequest implements AttemptListener {
     });
     if (delayMs !== undefined) this.#selection?.delayRepetition(delayMs, nowMs);
     if (!this.#retries("responded", nowMs)) return false;
-    if (asksBackup) this.#selection?.divert();
+    if (asksBackup) this.#selection?.divert(nowMs);
     return true;
   }
 

@@ -7,7 +7,7 @@ import type { AttemptEndReason } from "../core/outcome.ts";
 import type { AttemptLimits, Exchange } from "../exchange.ts";
 import { type AttemptResult, MEANING_OF, PLAIN_RESULT_OF } from "../health/core/attempt-result.ts";
 import { backupResultOf } from "../health/core/backup-record.ts";
-import { clientOf, type OutboundRequest } from "../health/core/request-kind.ts";
+import type { OutboundRequest } from "../health/core/request-kind.ts";
 import type { SuspectEndpoint } from "../health/reachability.ts";
 import { MAYBE_DOWN_RESULTS, SUSPECT_SILENCE_MS } from "../request/failures.ts";
 import {
@@ -64,7 +64,8 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     this.load = load;
     this.beganAtMs = nowMs;
     service.begin(load, nowMs, this);
-    if (selection.detour?.watches(balancer, load)) this.#detour = selection.detour;
+    if (selection.detour?.watches(balancer, load, selection.isHome(load)))
+      this.#detour = selection.detour;
     this.#detour?.began(this);
     this.limits = service.limitsFor(load, balancer, selection.isLastChance(choice));
     if (service !== selection.service) selection.service.standby?.countAttempt(service);
@@ -80,7 +81,7 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   }
 
   get client(): number {
-    return clientOf(this.request, this.service.settings.session);
+    return this.#selection.client;
   }
 
   get isAwaited(): boolean {
@@ -357,7 +358,9 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     const { request } = this;
     const result = this.isUnreached ? undefined : backupResultOf(request, this.result, status);
     if (result === undefined) return;
-    this.#selection.detour?.backupAnswered(result, nowMs);
+    const hasOther = (besides: readonly EndpointLoad[]): boolean =>
+      this.#selection.hasBackup(nowMs, besides);
+    this.#selection.detour?.backupAnswered(this.load, result, hasOther, nowMs);
     // Requests that returned to the primaries would yield no evidence for moving on to the next group.
     if (result === "failed" && this.#selection.groups?.hasWorkingGroup(this.service, nowMs)) return;
     // Without evidence that the primaries have served the operation, such a status may be the right response.

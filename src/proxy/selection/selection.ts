@@ -10,7 +10,7 @@ import type { Random } from "../../shared/core/random.ts";
 import type { RoutedPath } from "../exchange.ts";
 import type { ExternalAccess } from "../external/external-access.ts";
 import { toExternalRequest, whyWrongProtocol } from "../external/external-request.ts";
-import { isRepeatable, type OutboundRequest } from "../health/core/request-kind.ts";
+import { clientOf, isRepeatable, type OutboundRequest } from "../health/core/request-kind.ts";
 import { isEjectedForRequests } from "../health/core/trials.ts";
 import type { ReachabilityMonitor } from "../health/reachability.ts";
 import type { RequestRouting } from "../request/request-routing.ts";
@@ -27,6 +27,7 @@ import {
   type Setback,
   withAvoided,
   withSetback,
+  withUnready,
 } from "./failed-endpoints.ts";
 import { GroupSearch } from "./group-search.ts";
 import { RequestDetour } from "./request-detour.ts";
@@ -188,28 +189,36 @@ export class Selection<Request extends OutboundRequest> {
     if (this.routing?.isSplit) return;
     const detour = new RequestDetour(balancer, request);
     this.detour = detour;
-    if (!detour.isDue(nowMs) || !this.#hasBackup(detour, nowMs)) return;
-    if (detour.diverts(this.retryAttempts > 0 && isRepeatable(request), nowMs)) this.divert();
+    if (!detour.isDue(nowMs) || !this.hasBackup(nowMs)) return;
+    if (detour.diverts(this.retryAttempts > 0 && isRepeatable(request), nowMs)) this.divert(nowMs);
   }
 
-  #hasBackup({ balancer }: RequestDetour, nowMs: number): boolean {
-    const { tried } = withAvoided(this.failures, balancer.primaries);
+  /** Whether the request has a usable backup, besides the given ones. */
+  hasBackup(nowMs: number, besides: readonly EndpointLoad[] = []): boolean {
+    const tried = [...this.failures.tried, ...(this.detour?.balancer.primaries ?? []), ...besides];
     const group = this.service.standby?.firstUsable(this.request.traffic, this.subset);
-    return this.hasUntried(nowMs, tried, group !== undefined && this.context.staysLocal !== true);
+    const hasGroup = group?.usable.some((one) => !besides.includes(one)) === true;
+    return this.hasUntried(nowMs, tried, hasGroup && this.context.staysLocal !== true);
   }
 
   /** Makes the request's next attempt avoid the primaries. */
-  divert(): void {
+  divert(nowMs: number): void {
     if (this.detour === undefined) return;
     this.detour.isDiverted = true;
-    this.failures = withAvoided(this.failures, this.detour.balancer.primaries);
+    const { balancer, rejectingBackups } = this.detour;
+    const hasOther = rejectingBackups.length > 0 && this.hasBackup(nowMs, rejectingBackups);
+    // A retry stays in the priority of the endpoint that comes last.
+    this.failures = withAvoided(this.failures, [
+      ...(hasOther ? rejectingBackups : []),
+      ...balancer.primaries,
+    ]);
   }
 
   /** Whether a read that a primary has just failed should be repeated at the backup, to see whether that does better. */
   asksBackup(nowMs: number): boolean {
     const { detour } = this;
     if (!detour?.repeats(nowMs) || !isRepeatable(this.request)) return false;
-    return this.#hasBackup(detour, nowMs);
+    return this.hasBackup(nowMs);
   }
 
   /** @returns `fail` if no endpoint can be expected; see `whyEmpty` */
@@ -236,6 +245,24 @@ export class Selection<Request extends OutboundRequest> {
       return this.#wait(Math.min(this.#repeatAtMs, this.#deadlineAtMs) - nowMs);
     this.#bindSession(choice);
     return choice;
+  }
+
+  /** Makes the request avoid a primary that keeps failing its operation, if another one does not. */
+  #leavesFailing(load: EndpointLoad, nowMs: number): boolean {
+    const { detour, failures } = this;
+    if (detour === undefined || failures.tried.includes(load)) return false;
+    if (!detour.avoids(load, () => this.client, nowMs)) return false;
+    this.failures = withUnready(failures, [load], []);
+    this.#home = undefined;
+    return true;
+  }
+
+  get client(): number {
+    return clientOf(this.request, this.service.settings.session);
+  }
+
+  isHome(load: EndpointLoad): boolean {
+    return load === this.#home;
   }
 
   #admit(access: ExternalAccess): ReturnType<ExternalAccess["admit"]> {
@@ -334,7 +361,11 @@ export class Selection<Request extends OutboundRequest> {
 
   /** Whether an attempt tests an ejected endpoint, although the request could have gone elsewhere. */
   isTrial({ load, balancer }: Choice, nowMs: number): boolean {
-    if (!isEjectedForRequests(load)) return false;
+    if (
+      !isEjectedForRequests(load) ||
+      this.service.health.trials.isRejectedByBackup(this.request, nowMs)
+    )
+      return false;
     // Weak evidence must not send the repetition to a backup.
     if (load.health.state === "skipped" && balancer.candidates.includes(load)) return false;
     return (
@@ -383,7 +414,8 @@ export class Selection<Request extends OutboundRequest> {
       load = this.#pickWithPort(service, balancer, nowMs);
       target = load && this.#targetOf(service, load.endpoint);
     }
-    if (service.catchUp(target && load)) return this.#choose(service, subset, nowMs);
+    if (service.catchUp(target && load) || (load && this.#leavesFailing(load, nowMs)))
+      return this.#choose(service, subset, nowMs);
     return load && target && { service, balancer, load, target };
   }
 

@@ -76,8 +76,9 @@ export class Diversions {
 
   /** Records a request that goes to a backup or a fallback. A single request's retry is no move. */
   began(diversion: Diversion, nowMs: number): void {
-    const { subset, to, tier, unconnected } = diversion;
+    const { subset, to, unconnected } = diversion;
     const choice = this.#service.choiceOf(subset);
+    const tier = choice.detour?.movesAll ? `all to ${diversion.tier}` : diversion.tier;
     if (isBack(choice) && unconnected.length === 0) return;
     if (!this.#reportedTiers.has(tier)) {
       this.#service.moves.left(to, evidenceAgainst(choice, new Set(unconnected)), nowMs);
@@ -131,9 +132,11 @@ export class Diversions {
     const choice = this.#service.choiceOf(diversion.subset);
     choice.detour?.review(nowMs);
     if (isBack(choice)) {
-      // A backup that fails some of the requests too must not cause a report of each change.
-      if (choice.detour?.isProven && nowMs - this.#latestAtMs < LONGEST_EJECTION_MS)
-        return undefined;
+      if (choice.detour?.isProven) {
+        // A backup that fails some of the requests too must not cause a report of each change.
+        const isOpen = choice.detour.hasServed && nowMs - this.#latestAtMs < LONGEST_EJECTION_MS;
+        return isOpen ? undefined : "the backup does not serve the failing operations either";
+      }
       const isConnected =
         diversion.unconnected.length === 0 ||
         choice.candidates.some(({ answeredAtMs }) => answeredAtMs > this.#latestAtMs);

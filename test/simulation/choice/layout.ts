@@ -28,14 +28,16 @@ export function placesOf(scenario: Scenario): Place[] {
   );
   if (layout === "equals") return places;
   const role = hasBackup(scenario) ? "backup" : "excluded";
-  return places.concat({
+  const last: Place = {
     id: role,
     role,
     service: layout === "fallback-service" ? "standby" : "orders",
     version: layout === "backup" ? "v1" : "v2",
     priority: layout === "backup" ? 1 : 0,
     isAffected: isEverywhere,
-  });
+  };
+  const { secondBackup: priority } = scenario;
+  return places.concat(priority === undefined ? [] : { ...last, id: "second", priority }, last);
 }
 
 /** Returns the spec of the Route of `orders`, if the layout has one. */

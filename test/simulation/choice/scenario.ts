@@ -92,6 +92,8 @@ export interface Scenario extends Callers {
   readonly seed: number;
   readonly layout: (typeof LAYOUTS)[number];
   readonly primaries: number;
+  /** The priority of a second backup in the layout `backup`. Random scenarios have none. */
+  readonly secondBackup?: number;
   readonly balancing: string;
   readonly closesOnFailback: boolean;
   /** The status with which the backup rejects writes, or 0 if it accepts them. */
@@ -147,7 +149,7 @@ export function drawScenario(seed: number): Scenario {
   const instanceGapMs = callers.gapMs * primaries;
   const fromMs = random() < 0.1 ? 0 : Math.max(5_000, 12 * instanceGapMs);
   const untilMs = fromMs + drawDurationMs(random, condition, instanceGapMs);
-  return {
+  const scenario = {
     seed,
     condition,
     layout,
@@ -167,6 +169,9 @@ export function drawScenario(seed: number): Scenario {
     untilMs,
     endMs: untilMs + Math.max(45_000, 10 * instanceGapMs) + Math.max(5_000, 15 * instanceGapMs),
   };
+  // Primaries may have their own databases or disks.
+  const isOfOne = isPartialFailure(condition) && !scenario.isEverywhere && random() < 0.3;
+  return isOfOne ? { ...scenario, affected: 1 } : scenario;
 }
 
 function drawCondition(random: Random, callers: Callers): Condition {

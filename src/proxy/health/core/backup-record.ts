@@ -58,6 +58,10 @@ export class BackupRecord {
     return this.#credit < 0;
   }
 
+  get keepsRejecting(): boolean {
+    return this.#credit < -1;
+  }
+
   /** A rejection expires, because a standby can be promoted. */
   mayBeAsked(nowMs: number): boolean {
     return !this.isRejecting || nowMs >= this.#retryAtMs;

@@ -1,9 +1,13 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
+import { endpointNamed } from "../../../../test/support/proxy/loads.ts";
+import { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import type { AttemptResult } from "./attempt-result.ts";
 import type { BackupResult } from "./backup-record.ts";
 import { Detour } from "./detour.ts";
 import { ANY_REQUEST, clientOf } from "./request-kind.ts";
+
+const PRIMARY = new EndpointLoad(endpointNamed("primary"));
 
 type Result = AttemptResult | "open";
 
@@ -20,13 +24,18 @@ function aCaller() {
       const [method = "", path = ""] = name.split(" ");
       const request = { ...ANY_REQUEST, method, path, key: client };
       const { nowMs } = caller;
-      const operation = detour.operationOf(request);
+      const { operation } = detour.operationOf(request);
       if (detour.diverts(operation, method === "GET", nowMs)) {
         detour.backupAnswered(operation, caller.backup(name), nowMs);
         return "backup";
       }
       const result = name === "GET /health" ? "worked" : caller.primary(name);
-      const attempt = { client: clientOf(request), beganAtMs: nowMs, firstByteAtMs: undefined };
+      const attempt = {
+        load: PRIMARY,
+        client: clientOf(request),
+        beganAtMs: nowMs,
+        firstByteAtMs: undefined,
+      };
       detour.began(attempt, operation);
       const tookMs = result === "worked" || result === "rejected" ? 5 : 50;
       if (result !== "open") detour.ended(attempt, result, nowMs + tookMs);
@@ -55,7 +64,7 @@ test.each(["error", "unavailable", "silence"] as const)(
     expect(caller.run(2, ["POST /orders"])).toBe(0);
     caller.run(8, ["POST /orders"]);
     expect(caller.run(20, ["POST /orders"])).toBeGreaterThanOrEqual(197);
-    expect(caller.detour.why).toMatch(/^the operation POST \/orders .* at the primaries for \d/);
+    expect(caller.detour.why).toMatch(/^POST \/orders .* at the primaries for \d/);
     caller.primary = () => "worked";
     caller.run(11, ["POST /orders"]);
     expect([caller.run(5, ["POST /orders"]), caller.detour.isActive]).toEqual([0, false]);
@@ -70,8 +79,9 @@ test("requests that stay open beside working ones move nothing, because they may
 
 test("a stream that ends with an error after it has begun is no failure", () => {
   const { detour } = aCaller();
-  const operation = detour.operationOf(ANY_REQUEST);
-  const stream = { client: 1, beganAtMs: 2_000, firstByteAtMs: 2_005 };
+  detour.operationOf(ANY_REQUEST);
+  const { operation } = detour.operationOf(ANY_REQUEST);
+  const stream = { load: PRIMARY, client: 1, beganAtMs: 2_000, firstByteAtMs: 2_005 };
   detour.began(stream, operation);
   detour.review(4_000);
   detour.ended(stream, "error", 12_000);
@@ -167,7 +177,7 @@ test("a page or a client that has never worked moves nothing, but its reads are 
   expect(caller.run(20, ["POST /broken", "GET /broken"], "b")).toBe(0);
   expect(caller.run(20, ["POST /orders"], "b")).toBe(0);
   const repeats = (path: string): boolean => {
-    const operation = caller.detour.operationOf({ ...ANY_REQUEST, method: "GET", path });
+    const { operation } = caller.detour.operationOf({ ...ANY_REQUEST, method: "GET", path });
     return caller.detour.repeats(operation, 1, caller.nowMs);
   };
   expect([repeats("/broken"), repeats("/orders")]).toEqual([true, false]);

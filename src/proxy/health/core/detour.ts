@@ -1,19 +1,19 @@
 import { LONGEST_EJECTION_MS } from "../../../balancing/core/ejection-time.ts";
 import { trialBackoffMs } from "../../../balancing/core/endpoint-health.ts";
+import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import { type AttemptResult, MEANING_OF, type OperationFailure } from "./attempt-result.ts";
 import type { BackupResult } from "./backup-record.ts";
-import { ENOUGH, LASTING_MOMENTS, MANY_ERRORS, MOMENT_MS, PATIENCE_MS } from "./failure-run.ts";
+import { ENOUGH, MOMENT_MS, PATIENCE_MS } from "./failure-run.ts";
+import { keepsFailing, keepsHanging, successesToRecover, sumOf } from "./failure-totals.ts";
 import { OperationRecord } from "./operation-record.ts";
 import { isRead, type OutboundRequest, operationOfRequest } from "./request-kind.ts";
 import { MAX_OPERATIONS, REQUESTS_PER_LATE_TRIAL, REQUESTS_PER_TRIAL } from "./trial-schedule.ts";
 
-/** Errors move requests only if a service that fails this share of them would have as many in one of 10,000 cases. */
-const USUAL_ERRORS = { share: 0.3, chance: 1e-4 };
-
-/** Successes in a row end the evidence once a failing service would have as many in one of 100 outages. */
-const RECOVERY_CHANCE = 1e-2;
+/** Keeps the evidence short when many operations fail. */
+const MAX_NAMED = 3;
 
 export interface WatchedAttempt {
+  readonly load: EndpointLoad;
   /** See `clientOf`. */
   readonly client: number;
   readonly beganAtMs: number;
@@ -25,8 +25,7 @@ export interface WatchedAttempt {
  * requests keep their policy and their sessions. Only a success of a failing operation refutes the evidence.
  */
 export class Detour {
-  /** The evidence, for operators. */
-  why = "";
+  #why = "";
   readonly #operations = new Map<string, OperationRecord>();
   /** The attempts at primaries that have not been counted, oldest first. */
   readonly #open = new Map<WatchedAttempt, OperationRecord>();
@@ -53,6 +52,18 @@ export class Detour {
     return this.#isProven;
   }
 
+  /** The evidence, for operators. */
+  get why(): string {
+    return this.movesAll
+      ? `${this.#why}; the backup serves a write, so all requests follow`
+      : this.#why;
+  }
+
+  /** Whether the backup has served a request during this move. */
+  get hasServed(): boolean {
+    return this.#servedSinceMs !== undefined;
+  }
+
   /** Whether failing operations go to the backup. */
   get isActive(): boolean {
     return this.#isProven && this.#failing().some((one) => !one.atBackup.isRejecting);
@@ -63,7 +74,15 @@ export class Detour {
     return (
       this.#isProven &&
       this.#isConfirmed &&
-      this.#failing().some((one) => one.isWrite && one.isBetterAtBackup)
+      this.#failing().some((one) => one.isWrite && one.isBetterAtBackup) &&
+      !this.#isBackupReadOnly
+    );
+  }
+
+  /** Whether the backup keeps rejecting a write that the primaries serve. */
+  get #isBackupReadOnly(): boolean {
+    return [...this.#operations.values()].some(
+      (one) => one.isWrite && one.atBackup.keepsRejecting && !this.#isFailing(one),
     );
   }
 
@@ -72,12 +91,22 @@ export class Detour {
     return this.#failedAtMs > (this.#servedSinceMs ?? Number.POSITIVE_INFINITY) - MOMENT_MS;
   }
 
-  operationOf(request: OutboundRequest): OperationRecord {
+  /**
+   * Paths may contain names that never repeat, so the first reads of all paths count as one operation, as do the first writes.
+   * @returns that operation, and the record that also learns of the request's success
+   */
+  operationOf(request: OutboundRequest): { operation: OperationRecord; own: OperationRecord } {
     const name = operationOfRequest(request);
     const known = this.#operations.get(name);
-    if (known !== undefined) return known;
+    if (known !== undefined) return { operation: known, own: known };
+    const own = this.#add(name, !isRead(request));
+    const unseen = own.isWrite ? "writes to new paths" : "reads of new paths";
+    return { operation: this.#operations.get(unseen) ?? this.#add(unseen, own.isWrite), own };
+  }
+
+  #add(name: string, isWrite: boolean): OperationRecord {
     if (this.#operations.size === MAX_OPERATIONS) this.#forgetOne();
-    const created = new OperationRecord(!isRead(request));
+    const created = new OperationRecord(name, isWrite);
     this.#operations.set(name, created);
     return created;
   }
@@ -132,6 +161,7 @@ export class Detour {
       operation.servedClient = attempt.client;
       this.#sampledAtMs = nowMs;
     }
+    operation.places.worked(attempt.load);
     const { failures } = operation;
     const isComparable = failures > 1;
     const wasOverload = operation.latestFailure !== "error";
@@ -140,7 +170,7 @@ export class Detour {
     if (!isComparable && !this.#isProven) return;
     const hasRecovered =
       isComparable && (wasOverload || this.#successesInARow >= this.#successesToRecover);
-    if (hasRecovered || this.#failing().every((one) => one.failures < 2)) this.#reset();
+    if (hasRecovered || this.#failing().every((one) => one.failures < 2)) this.#reset(nowMs);
     else if (failures > 0) this.hastenTrial();
     // The operations that have failed more often may be too rare to confirm the recovery.
     if (failures === 1) this.#lapsesAtMs = Math.min(this.#lapsesAtMs, nowMs + PATIENCE_MS);
@@ -154,7 +184,9 @@ export class Detour {
   ): void {
     const { client, beganAtMs } = attempt;
     if (failure === "silence" && !operation.isOverdue(beganAtMs, nowMs)) return;
-    operation.failed(failure, client, failure === "silence" ? beganAtMs : nowMs);
+    const atMs = failure === "silence" ? beganAtMs : nowMs;
+    operation.failed(failure, client, atMs);
+    operation.places.failed(attempt.load, failure, client, atMs, nowMs);
     if (!this.#isProven)
       this.#clients = new Set([...this.#operations.values()].flatMap((one) => [...one.clients]));
     this.#failedAtMs = nowMs;
@@ -170,7 +202,7 @@ export class Detour {
 
   backupAnswered(operation: OperationRecord, result: BackupResult, nowMs: number): void {
     const isNews = this.#servedSinceMs === undefined || operation.atBackup.isRejecting;
-    operation.backupAnswered(result, nowMs);
+    operation.atBackup.answered(result, operation.isHopeless, nowMs);
     if (operation.atBackup.isRejecting) this.#rejectedAtMs = nowMs;
     if (result !== "served" || !isNews) return;
     this.#servedSinceMs = nowMs;
@@ -181,7 +213,7 @@ export class Detour {
   review(nowMs: number): void {
     if (nowMs < this.#reviewAtMs) return;
     this.#reviewAtMs = nowMs + MOMENT_MS / 4;
-    if (this.#isProven && nowMs > this.#lapsesAtMs) this.#reset();
+    if (this.#isProven && nowMs > this.#lapsesAtMs) this.#reset(nowMs);
     for (const attempt of this.#open.keys()) {
       const { beganAtMs, firstByteAtMs } = attempt;
       if (nowMs - beganAtMs < MOMENT_MS) return;
@@ -202,35 +234,31 @@ export class Detour {
   }
 
   #weigh(nowMs: number): void {
-    // Any operation fails once in a while, so its first failure does not count.
     const repeated = this.#failing().filter(({ failures }) => failures > 1);
     const silent = sumOf(repeated.filter((one) => one.latestFailure === "silence"));
     const errors = sumOf(repeated.filter((one) => one.latestFailure !== "silence"));
-    const patienceMs = errors.failures >= MANY_ERRORS ? 2 * MOMENT_MS : PATIENCE_MS;
-    const hangs = silent.failures >= LASTING_MOMENTS && nowMs - silent.sinceMs >= PATIENCE_MS;
-    if (!hangs && !(nowMs - errors.sinceMs >= patienceMs && areUnusual(errors))) return;
+    const hangs = keepsHanging(silent, nowMs);
+    if (!hangs && !keepsFailing(errors, nowMs)) return;
     const { sinceMs } = hangs ? silent : errors;
     // Primaries that serve nothing at all are ejected instead.
     if (this.#answeredAtMs < sinceMs + MOMENT_MS) return;
     const spanMs = nowMs - sinceMs;
-    const [name] = [...this.#operations].find(([, one]) => one === repeated[0]) ?? [];
-    const others = repeated.length > 1 ? ` and ${repeated.length - 1} more` : "";
+    const names = repeated
+      .sort((a, b) => Number(b.isWrite) - Number(a.isWrite))
+      .map(({ name }) => name);
+    const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
     const what = hangs ? "got no response" : "kept failing";
-    this.why = `the operation ${name}${others} ${what} at the primaries for ${(spanMs / 1_000).toFixed(1)} s`;
+    this.#why = `${names.slice(0, MAX_NAMED).join(", ")}${more} ${what} at the primaries for ${(spanMs / 1_000).toFixed(1)} s`;
     this.#isProven = true;
     this.#holdMs = Math.max(2 * LONGEST_EJECTION_MS, spanMs);
     this.#triedAtMs = nowMs;
     this.#requestsSinceTrial = 0;
   }
 
-  /** The more successes the failing operations have had, the more it takes to show that the failure is over. */
   #expectRecovery(): void {
-    const { failures, successes } = sumOf([...this.#operations.values()]);
-    const count = failures + successes + 2;
-    this.#successesToRecover =
-      this.#isProven && successes === 0
-        ? 1
-        : Math.log(RECOVERY_CHANCE / count) / Math.log((successes + 1) / count);
+    const totals = sumOf([...this.#operations.values()]);
+    const isClear = this.#isProven && totals.successes === 0;
+    this.#successesToRecover = isClear ? 1 : successesToRecover(totals);
   }
 
   /** @param isFree whether the request is a read that is repeated after an error. Such trials have their own schedule. */
@@ -250,11 +278,11 @@ export class Detour {
     return true;
   }
 
-  #reset(): void {
+  #reset(nowMs: number): void {
     this.#isProven = false;
     this.#successesInARow = 0;
     this.#servedSinceMs = undefined;
-    for (const operation of this.#operations.values()) operation.reset();
+    for (const operation of this.#operations.values()) operation.reset(nowMs);
   }
 
   /** Forgets the operation whose latest success is oldest, but none that is failing if another one will do. */
@@ -264,30 +292,4 @@ export class Detour {
     const [name] = [...this.#operations].reduce((a, b) => (rank(b[1]) < rank(a[1]) ? b : a));
     this.#operations.delete(name);
   }
-}
-
-type Totals = Pick<OperationRecord, "failures" | "successes" | "sinceMs">;
-
-/** Leaves out the first failure of each operation. */
-function sumOf(operations: readonly OperationRecord[]): Totals {
-  const sum = { failures: 0, successes: 0, sinceMs: Number.POSITIVE_INFINITY };
-  for (const { failures, successes, sinceMs } of operations) {
-    if (failures === 0) continue;
-    sum.failures += failures - 1;
-    sum.successes += successes;
-    sum.sinceMs = Math.min(sum.sinceMs, sinceMs);
-  }
-  return sum;
-}
-
-/** Uses Chernoff's bound for the binomial distribution. */
-function areUnusual({ failures, successes }: Totals): boolean {
-  const { share, chance } = USUAL_ERRORS;
-  const count = failures + successes;
-  const surprise = (seen: number, expected: number): number =>
-    seen === 0 ? 0 : seen * Math.log(seen / (count * expected));
-  return (
-    failures > count * share &&
-    surprise(failures, share) + surprise(successes, 1 - share) > -Math.log(chance)
-  );
 }

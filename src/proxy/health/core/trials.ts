@@ -35,15 +35,17 @@ export class Trials {
     const { schedule } = this;
     const { settings, endpointCount } = this.#service;
     if (!isEjectedForRequests(load))
-      return (
-        isDisplaced && load.isUnreachable && schedule.isRejected(operationOfRequest(request), nowMs)
-      );
+      return isDisplaced && load.isUnreachable && this.isRejectedByBackup(request, nowMs);
     if (schedule.isDue(load, isDisplaced, nowMs, this.#doubted.size / endpointCount)) return true;
     if (!isDisplaced) return false;
     if (settings.retryAttempts > 0 && isRepeatable(request) && schedule.isReadDue(load, nowMs))
       return true;
     const kind = kindOf(request, settings);
     return !this.#evidence.covers(load, kind) || schedule.isRejected(kind.operation, nowMs);
+  }
+
+  isRejectedByBackup(request: OutboundRequest, nowMs: number): boolean {
+    return this.schedule.isRejected(operationOfRequest(request), nowMs);
   }
 
   wasRejectedByBackup(request: OutboundRequest): boolean {
