@@ -84,11 +84,12 @@ export const AMBIGUOUS_CLASSES: Readonly<Record<string, AmbiguousClass>> = {
   /** A recovered instance looks like a hung one until it gets a trial, whereas the baseline's policy goes on avoiding both. */
   trials_among_equals: (scenario, baseline) => {
     const { condition, affected, primaries, balancing, fromMs, untilMs } = scenario;
-    if (condition !== "hangs" || affected === primaries) return undefined;
+    if (!condition.endsWith("hangs") || affected === primaries) return undefined;
     if (!/^(adaptive|peak_ewma)/.test(balancing)) return undefined;
     const turns = between(baseline, fromMs, untilMs).length / primaries;
     const trials = Math.min(turns / RETURN.requests, (untilMs - fromMs) / TRIALS.everyMs);
-    return { failed: affected * trials };
+    const blocked = scenario.isClosedLoop ? scenario.patienceMs / scenario.gapMs : 0;
+    return { failed: affected * trials * (1 + blocked) };
   },
   /** The first failures look like a burst, and a rare caller has few other requests. */
   few_requests: (scenario, baseline) => {
