@@ -356,8 +356,8 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   /** Tells the displaced instances whether the backup is of any use for this kind of request. */
   #rateBackup({ health }: UpstreamService, status: number, nowMs: number): void {
     const { request } = this;
-    const result = this.isUnreached ? undefined : backupResultOf(request, this.result, status);
-    if (result === undefined) return;
+    const result = backupResultOf(request, this.result, status, nowMs - this.beganAtMs);
+    if (result === undefined || this.isUnreached) return;
     const hasOther = (besides: readonly EndpointLoad[]): boolean =>
       this.#selection.hasBackup(nowMs, besides);
     this.#selection.detour?.backupAnswered(this.load, result, hasOther, nowMs);

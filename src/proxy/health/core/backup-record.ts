@@ -26,8 +26,11 @@ export function backupResultOf(
   request: OutboundRequest,
   result: AttemptResult,
   status: number,
+  tookMs: number,
 ): BackupResult | undefined {
   if (result === "worked") return "served";
+  // A read that its client has abandoned may be a long poll.
+  if (result === "abandoned") return tookMs >= MOMENT_MS && !isRead(request) ? "failed" : undefined;
   if (result !== "rejected") {
     const { score, ofInstance } = MEANING_OF[result];
     return score === "cancelled" && ofInstance === undefined ? undefined : "failed";
