@@ -60,7 +60,7 @@ export function scenario(_options: unknown, say: (line: string) => void): Promis
     const plain = new PlainApplication(cluster);
     await plain.deploy();
     await plain.followsProbe();
-    await plain.followsSelector();
+    await plain.followsSelector(weir);
     stage.note("an application with nothing but the label is balanced, with mutual TLS");
     stage.note(`its bad release was rolled back: ${await plain.rollsBack(weir)}`);
     await rollOut(fixture, "v2");

@@ -68,7 +68,7 @@ export class PlainApplication {
   }
 
   /** Switches a Service to a pod outside the mesh and back (blue-green), and checks that an open gRPC channel follows. */
-  async followsSelector(): Promise<void> {
+  async followsSelector(weir: HelmInstallation): Promise<void> {
     const select = (app: string) =>
       this.#kubectl(
         "patch",
@@ -95,6 +95,15 @@ export class PlainApplication {
       { timeoutMs: STEP_TIMEOUT_MS },
     );
     await select("stock");
+    // A channel that reconnects before the pods are back in the mesh goes through Kubernetes, and stays with one pod.
+    await waitUntil(
+      "the pods of stock are selected again",
+      async () =>
+        !(await weir.weir("endpoints", `${APP_NAMESPACE}/stock`, "-o", "json")).includes(
+          "unselected",
+        ),
+      { timeoutMs: STEP_TIMEOUT_MS },
+    );
     await this.#kubectl("delete", "pod/green");
     await this.callsReach(2);
   }
