@@ -9,13 +9,15 @@ export const FIRST_EJECTION_MS = 1_000;
  */
 export const LONGEST_EJECTION_MS = 30_000;
 
+/** Failing programs recover more slowly than starting ones, so the backoff of trial requests begins here. */
+export const FIRST_TRIAL_MS = 4_000;
+
 /** Varies the ejection time, so that agents do not all reconnect to a failed machine at the same moment. */
 const JITTER = 0.2;
 
 /** The time doubles with each failure. @param failures the number of consecutive failures, starting at 1 */
-export function ejectionMs(failures: number, random: Random): number {
-  const fullMs = Math.min(LONGEST_EJECTION_MS, FIRST_EJECTION_MS * 2 ** (failures - 1));
-  return fullMs * (1 - JITTER * random());
+export function ejectionMs(failures: number, random: Random, maxMs = LONGEST_EJECTION_MS): number {
+  return Math.min(maxMs, FIRST_EJECTION_MS * 2 ** (failures - 1)) * (1 - JITTER * random());
 }
 
 /**

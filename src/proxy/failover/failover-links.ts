@@ -69,13 +69,18 @@ export class FailoverLinks {
     return whyImportRefuses(record, caller, resources, this.#trustDomainOf(record.region));
   }
 
-  /** Adapts an import's settings to its distance. Its zones are never near, even if one has the name of this agent's zone. */
+  /**
+   * Supplies the times in which regions differ from backups: a standby must take over within 5 s, and an import is distant.
+   * An import's zones are never near, even if one has the name of this agent's zone.
+   */
   settingsFor({ upstream }: ServiceRecord, own: ServiceSettings): ServiceSettings {
     const state = this.imports.get(upstream);
-    if (state === undefined) return own;
+    if (state === undefined) return upstream.standby ? { ...own, connectPatienceMs: 0 } : own;
     const neededMs = own.limitsPoolWait ? 0 : (state.test?.connectMs ?? LONGEST_CONNECT_MS);
     const connectTimeoutMs = Math.max(own.connectTimeoutMs, neededMs);
-    return { ...own, connectTimeoutMs, locality: NO_LOCALITY };
+    // A probe's handshake takes several long round trips.
+    const times = { connectTimeoutMs, probeTimeoutMs: 2 * connectTimeoutMs, connectPatienceMs: 0 };
+    return { ...own, ...times, locality: NO_LOCALITY };
   }
 
   /** A target keeps the local service's clients on one instance too, unless the operator has given it its own balancing. */

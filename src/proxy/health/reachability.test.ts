@@ -9,7 +9,7 @@ import { serviceKey } from "../../shared/core/names.ts";
 import type { ProbeResult } from "../../shared/probe/prober.ts";
 import { UpstreamService } from "../upstream/upstream-service.ts";
 import { ANY_ATTEMPT } from "./core/service-health.ts";
-import { ReachabilityMonitor, TRIAL_WAIT_MS } from "./reachability.ts";
+import { ReachabilityMonitor } from "./reachability.ts";
 
 /** Creates a service with one endpoint per letter of `ids`. The test controls which endpoints accept connections. */
 function serviceOf(ids: string, policy: PolicyName = "random") {
@@ -116,7 +116,7 @@ test("a response to a request that began before the ejection does not restore th
   expect(pickedIds()).toBe("a");
 });
 
-test("an endpoint that may be down is probed at most once in 5 s", async () => {
+test("an endpoint that may be down is probed at most once in 4 s", async () => {
   const { ejections, suspect, pickedIds, pass, alive, probed } = serviceOf("ab");
   alive.set(1, 0);
   for (const id of "aabb") ejections.suspected(suspect(id));
@@ -223,7 +223,7 @@ test("an ejected endpoint that gets no trial request is restored by passing heal
   const failAndWait = async () => {
     ejections.connectFailed(suspect("a"), "refused");
     await pass(2_000);
-    await pass(TRIAL_WAIT_MS - 2_001);
+    await pass(60_000 - 2_001);
     expect(load.isUnproven).toBe(true);
     await pass(2_001);
     return load.isUnproven;

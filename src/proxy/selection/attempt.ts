@@ -114,16 +114,11 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
 
   /** Whether the endpoint's agent may still refuse the request after reading it, while a backup or a peer stands ready. */
   get needsLongBody(): boolean {
-    const { service, load, choice } = this;
-    if (this.firstByteAtMs !== undefined || this.#selection.retryAttempts === 0) return false;
-    if (service.failsFast) return true;
-    if (!isBehindAgent(load.endpoint)) return false;
-    const { priority } = load.endpoint;
-    return (
-      load.isUnproven ||
-      (this.#selection.routing?.decision.rule.split.fallbacks.length ?? 0) > 0 ||
-      choice.balancer.usable.some(({ endpoint }) => endpoint.priority > priority)
-    );
+    const { service, routing, retryAttempts } = this.#selection;
+    if (this.firstByteAtMs !== undefined || retryAttempts === 0) return false;
+    if (this.service.isRemote) return true;
+    const hasOther = this.load.isUnproven || service.hasBackup || routing?.hasFallback === true;
+    return hasOther && isBehindAgent(this.load.endpoint);
   }
 
   hasOtherBackend(nowMs: number): boolean {

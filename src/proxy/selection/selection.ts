@@ -89,7 +89,7 @@ export class Selection<Request extends OutboundRequest> {
   /** The local service to which the request is routed. */
   service: UpstreamService;
   failures: FailedEndpoints = NO_FAILURES;
-  /** Set if the service has standby groups or is remote. */
+  /** Set if the service has standby groups. */
   groups: GroupSearch | undefined;
   /** Set by the first `route` if the request has a backup, a fallback or a standby group. */
   detour: RequestDetour | undefined;
@@ -184,7 +184,7 @@ export class Selection<Request extends OutboundRequest> {
     this.#isPlanned = true;
     if (request.traffic === "tcp" || this.isPinned || !service.health.isEnabled) return;
     const balancer = service.choiceOf(this.subset);
-    if (!balancer.hasBackups && !service.hasStandby && !this.routing?.hasFallback) return;
+    if (!balancer.hasBackups && !service.standby && !this.routing?.hasFallback) return;
     // The other backends of a split would get the requests, which would flood a canary, or hide its errors.
     if (this.routing?.isSplit) return;
     const detour = new RequestDetour(balancer, request);
@@ -227,7 +227,7 @@ export class Selection<Request extends OutboundRequest> {
     this.#access = local.externalAccess && this.#admit(local.externalAccess);
     if (typeof this.#access === "object") return "fail";
     local.health.review(nowMs);
-    const walksGroups = local.failsFast && !this.isPinned && this.context.staysLocal !== true;
+    const walksGroups = local.standby && !this.isPinned && this.context.staysLocal !== true;
     const service = walksGroups ? this.#chooseGroup(nowMs) : local;
     if (service === undefined) return this.#wait(this.#deadlineAtMs - nowMs);
     const choice = this.#choose(

@@ -241,7 +241,7 @@ class BalancedService implements ChannelService, CallContext {
   ): BalancedEndpoint {
     const stays = known?.isOutdated === false && isSameConnectionTarget(known, target);
     const endpoint = stays ? known : new BalancedEndpoint(load, target, upstream, this);
-    endpoint.isDown = (stays || endpoint.failsFast) && known?.isDown === true;
+    endpoint.isDown = known?.isDown === true && (stays || known.isOutdated);
     this.#byLoad.set(load, endpoint);
     return endpoint;
   }

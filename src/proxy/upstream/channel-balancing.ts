@@ -28,10 +28,12 @@ export interface ChannelEndpoint {
   readonly isWanted: boolean;
   /** Whether the endpoint is draining or removed. A call that picked it but has not started should pick again. */
   readonly isLeaving: boolean;
-  /** Whether a failed connection ejects the endpoint. */
-  readonly failsFast: boolean;
-  /** Whether the reported connection has failed or is overdue, so that no call should wait for it. */
+  /** Whether the endpoint has been unreachable, so that a new connection must not wait for the backoff of an old one. */
+  readonly hasReturned: boolean;
+  /** Whether the reported connection has failed or is overdue, so that calls should prefer other endpoints. */
   readonly isDown: boolean;
+  /** Whether even calls that have no other endpoint should not wait for the connection. */
+  readonly isGivenUp: boolean;
 
   /** Reports the current state of the client's connection. Repeated reports are allowed. */
   connectionIs(state: "ready" | "connecting" | "failed"): void;

@@ -3,7 +3,6 @@ import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { Address } from "../../shared/core/instance.ts";
 import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { PATIENCE_MS } from "../health/core/failure-run.ts";
 import type { ReachabilityMonitor } from "../health/reachability.ts";
 import type { ChannelEndpoint } from "./channel-balancing.ts";
 import type { UpstreamService } from "./upstream-service.ts";
@@ -25,7 +24,6 @@ export class BalancedEndpoint implements ChannelEndpoint {
   readonly port: number;
   readonly tls: AttemptTarget["tls"];
   readonly upstream: UpstreamService;
-  readonly failsFast: boolean;
   isDown = false;
   readonly #returnCount: number;
   readonly #channel: Channel;
@@ -41,7 +39,6 @@ export class BalancedEndpoint implements ChannelEndpoint {
     upstream: UpstreamService,
     channel: Channel,
   ) {
-    this.failsFast = upstream.failsFast;
     this.#returnCount = load.returnCount;
     this.#channel = channel;
     this.load = load;
@@ -76,19 +73,22 @@ export class BalancedEndpoint implements ChannelEndpoint {
 
   /** Whether the client must connect again at once, because gRPC's own backoff would delay the end of a failover. */
   get isOutdated(): boolean {
-    return (
-      this.#returnCount !== this.load.returnCount || this.failsFast !== this.upstream.failsFast
-    );
+    return this.#returnCount !== this.load.returnCount;
+  }
+
+  get hasReturned(): boolean {
+    return this.#returnCount > 0;
+  }
+
+  get isGivenUp(): boolean {
+    return this.isDown && !this.upstream.waitsForBusy;
   }
 
   connectionIs(state: "ready" | "connecting" | "failed"): void {
     if (state === "connecting") {
       if (this.isDown) return;
-      const { settings, waitsForBusy } = this.upstream;
-      const timeoutMs = Math.max(
-        settings.connectTimeoutMs * HANDSHAKES_FACTOR,
-        waitsForBusy ? PATIENCE_MS : 0,
-      );
+      const { settings, connectPatienceMs } = this.upstream;
+      const timeoutMs = Math.max(settings.connectTimeoutMs * HANDSHAKES_FACTOR, connectPatienceMs);
       this.#cancelTimeout ??= startPeerTimeout(this.#channel.clock, timeoutMs, () => {
         this.connectionIs("failed");
         this.#channel.notify();
@@ -99,7 +99,7 @@ export class BalancedEndpoint implements ChannelEndpoint {
     this.#cancelTimeout = undefined;
     this.isDown = state === "failed";
     // Normally, the failure stays with this channel, because the channel's own credentials may be the cause.
-    if (!this.isDown || !this.failsFast || this.isOutdated) return;
+    if (!this.isGivenUp || this.isOutdated) return;
     const suspect = { service: this.upstream, load: this.load, traffic: "grpc" } as const;
     this.#channel.ejections?.connectFailed(suspect, "a gRPC channel cannot connect to it");
   }

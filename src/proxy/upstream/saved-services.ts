@@ -9,8 +9,8 @@ export function toSavedService(
 ): SavedService | undefined {
   const { key, set, defaults, resources, resourcesPosition, upstream } = entry;
   const resume = set.resumeToken();
-  const isEmpty =
-    upstream.endpointCount === 0 && upstream.rules === undefined && !upstream.failsFast;
+  // A Route or a failover can serve the requests of a service that has no endpoints.
+  const isEmpty = upstream.endpointCount === 0 && !resources?.length;
   if (resume === undefined || isEmpty) return undefined;
   return {
     ...splitServiceKey(key),

@@ -10,6 +10,10 @@ export interface ServiceSettings extends BalancingConfig {
   readonly connectTimeoutMs: number;
   /** Whether the connect timeout also limits the wait for a pooled connection. Default: only the request timeout does. */
   readonly limitsPoolWait?: boolean;
+  /** How long connect timeouts may only mean that an endpoint is busy. Default: 8 s, or 0 with `limitsPoolWait`. */
+  readonly connectPatienceMs?: number;
+  /** Default: the connect timeout. */
+  readonly probeTimeoutMs?: number;
   readonly requestTimeoutMs: number;
   /** Whether the user has set the request timeout. Default: `false`. */
   readonly hasOwnTimeout?: boolean;

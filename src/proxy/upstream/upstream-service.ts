@@ -21,6 +21,7 @@ import { RetryBudget } from "../core/retry-budget.ts";
 import type { AttemptLimits } from "../exchange.ts";
 import type { ExternalAccess } from "../external/external-access.ts";
 import { type AttemptResult, MEANING_OF, PLAIN_RESULT_OF } from "../health/core/attempt-result.ts";
+import { PATIENCE_MS } from "../health/core/failure-run.ts";
 import { ANY_REQUEST, type OutboundRequest } from "../health/core/request-kind.ts";
 import { ANY_ATTEMPT, type JudgedAttempt, ServiceHealth } from "../health/core/service-health.ts";
 import { StalledRequests } from "../health/core/stalled-requests.ts";
@@ -121,18 +122,19 @@ export class UpstreamService {
     return this.#settings;
   }
 
-  /** Whether one failed connection is enough to avoid an endpoint, because a standby must take over within 5 s. */
-  get failsFast(): boolean {
-    return this.standby !== undefined || this.isRemote;
+  /** Whether a backup, a fallback or a standby group takes the requests of failed primaries. */
+  get hasBackup(): boolean {
+    return this.standby !== undefined || this.#whole.hasBackups || this.moves.isAtBackup;
   }
 
-  get hasStandby(): boolean {
-    return this.standby !== undefined;
+  /** See `ServiceSettings`. A connect timeout that the user has chosen is final. */
+  get connectPatienceMs(): number {
+    const { limitsPoolWait, connectPatienceMs = PATIENCE_MS } = this.#settings;
+    return limitsPoolWait ? 0 : connectPatienceMs;
   }
 
-  /** Whether a connect timeout may mean that the endpoint is only busy. A timeout that the user has chosen is final. */
   get waitsForBusy(): boolean {
-    return this.#settings.limitsPoolWait !== true && !this.failsFast;
+    return this.connectPatienceMs > 0;
   }
 
   /** Whether the policy depends on the client, so that `pick` needs a key. */

@@ -42,8 +42,7 @@ export const ANY_ATTEMPT: JudgedAttempt = {
 
 interface Service extends TriedService {
   readonly usable: readonly EndpointLoad[];
-  /** Whether a standby group serves while no endpoint is usable, which makes a quick return more important. */
-  readonly hasStandby: boolean;
+  readonly hasBackup: boolean;
   readonly stats: {
     ejections: number;
     of(load: EndpointLoad): { readonly connections: ConnectionTracker | undefined };
@@ -100,7 +99,7 @@ export class ServiceHealth {
   began(load: EndpointLoad, attempt: JudgedAttempt, nowMs: number): void {
     if (this.#doubted.size > 0) this.#countTrial(load, attempt.request, nowMs);
     if (load.inFlight === 0 || load.answeredAtMs >= load.askedAtMs) load.askedAtMs = nowMs;
-    else if (nowMs - load.askedAtMs >= MOMENT_MS && this.#isJudged(load)) {
+    else if (nowMs - load.askedAtMs >= MOMENT_MS && this.isJudged(load)) {
       const kind = kindOf(attempt.request, this.#service.settings);
       if (this.#evidence.watch(load, attempt, kind, nowMs)) this.judge(load, attempt, nowMs);
     }
@@ -127,7 +126,7 @@ export class ServiceHealth {
     beganAtMs: number,
     nowMs: number,
   ): void {
-    if (!this.#isJudged(load)) return;
+    if (!this.isJudged(load)) return;
     const run = this.#evidence.failed(load, cause, beganAtMs, nowMs);
     if (cause === "silence")
       for (const one of [run, this.#evidence.sharedRunOf(load)])
@@ -140,7 +139,7 @@ export class ServiceHealth {
   /** Ejects the endpoint if the evidence suffices, and its requests have a better place to go. */
   judge(load: EndpointLoad, attempt: JudgedAttempt, nowMs: number): void {
     const run = this.#evidence.runOf(load);
-    if (run === undefined || load.health.state === "failed" || !this.#isJudged(load)) return;
+    if (run === undefined || load.health.state === "failed" || !this.isJudged(load)) return;
     this.#isTcp = attempt.request.traffic === "tcp";
     const connections = this.#connectionsOf(load);
     if (connections !== undefined) this.#established.observe(run, connections);
@@ -162,12 +161,12 @@ export class ServiceHealth {
 
   /** Records certain evidence that the endpoint takes no connections, such as a refusal. */
   refused(load: EndpointLoad, why: string, nowMs: number): void {
-    if (this.#isJudged(load)) this.#apply([load], { type: "failed", cause: "connect", why }, nowMs);
+    if (this.isJudged(load)) this.#apply([load], { type: "failed", cause: "connect", why }, nowMs);
   }
 
   /** Records a connect timeout. At first, a dead machine looks like a busy server whose listen backlog is full. */
   connectTimedOut(load: EndpointLoad, why: string, beganAtMs: number, nowMs: number): void {
-    if (!this.#isJudged(load)) return;
+    if (!this.isJudged(load)) return;
     const run = this.#evidence.failed(load, "connect", beganAtMs, nowMs);
     const lasting = [run, this.#evidence.sharedRunOf(load)].find((one) => one?.isLasting(0));
     const connections = this.#service.stats.of(load).connections;
@@ -214,13 +213,13 @@ export class ServiceHealth {
     this.#apply([...this.#doubted].filter(isEjectedForRequests), PARDONED, 0);
   }
 
-  #isJudged(load: EndpointLoad): boolean {
+  isJudged(load: EndpointLoad): boolean {
     return this.#isEnabled && this.#service.loadOf(load.endpoint.id) === load;
   }
 
   #countTrial(load: EndpointLoad, request: OutboundRequest, nowMs: number): void {
     // Only a trial that can be refused unsent costs no request, so only such trials stay frequent.
-    const isFrequent = this.#service.hasStandby && !isEjectedForRequests(load);
+    const isFrequent = this.#service.hasBackup && !isEjectedForRequests(load);
     const maxBackoffMs = isFrequent ? trialBackoffMs(0) : LONGEST_EJECTION_MS;
     if (this.trials.count(load, request, nowMs) || load.health.state === "unproven")
       this.#apply([load], { type: "trial-began", maxBackoffMs }, nowMs);

@@ -155,7 +155,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
       unready.push(endpoint);
       if (state === State.TRANSIENT_FAILURE || !endpoint.isWanted) continue;
       // A slow connection is no failure, so calls that have no other endpoint keep waiting for it.
-      isConnecting ||= !(endpoint.isDown && endpoint.failsFast);
+      isConnecting ||= !endpoint.isGivenUp;
       if (state === State.IDLE) idle.push(endpoint);
     }
     const leaves = this.#leaves;

@@ -28,7 +28,8 @@ class Stage {
       address: { kind: "ip", value: "127.0.0.1" },
       port: 80,
       isWanted: true,
-      failsFast: false,
+      hasReturned: false,
+      isGivenUp: false,
       isDown: false,
       connectionIs: () => undefined,
       get isLeaving() {
