@@ -16,14 +16,16 @@ const RESTART_AFTER_CHECKS = {
   lagging: 120,
   /** The server reports an error from which NATS never recovers by itself. */
   failed: 3,
+  /** A stream could not be recovered. NATS also says so of a new stream, for the moment in which only its folder exists. */
+  unrecovered: 3,
   /** The local stream is broken, which may break the quorum. NATS also reports this briefly during stream setup. */
   stuck: 30,
   unresponsive: 10,
 } as const;
 
 /** Source: nats-server, `healthz` in server/monitor.go. */
-const PERMANENT_ERROR =
-  /write error|apply error|not enabled|meta layer is not running|could not be recovered/;
+const PERMANENT_ERROR = /write error|apply error|not enabled|meta layer is not running/;
+const UNRECOVERED_STREAM = /could not be recovered/;
 
 /** Source: nats-server, `isStreamHealthy` in server/jetstream_cluster.go. */
 const LOCAL_STREAM_ERROR =
@@ -75,17 +77,16 @@ function statusOf(
   if (!hasResponded) return "unresponsive";
   if (errors.length === 0) return "healthy";
   if (errors.some((error) => PERMANENT_ERROR.test(error))) return "failed";
+  if (errors.some((error) => UNRECOVERED_STREAM.test(error))) return "unrecovered";
   if (errors.some((error) => LOCAL_STREAM_ERROR.test(error))) return "stuck";
   return hasQuorum ? "lagging" : "waiting";
 }
 
-/**
- * Whether to report the server as failed. One timeout is common on a busy machine. NATS also calls a new stream
- * unrecovered for the moment in which only its folder exists.
- */
-export function hasFailed({ status, checks, reason }: NatsServerHealth): boolean {
-  if (status === "failed") return checks > 1 || !reason.includes("could not be recovered");
-  return status === "unresponsive" && checks > 1;
+/** Whether to report the server as failed. One timeout is common on a busy machine. */
+export function hasFailed({ status, checks }: NatsServerHealth): boolean {
+  return (
+    status === "failed" || ((status === "unrecovered" || status === "unresponsive") && checks > 1)
+  );
 }
 
 /** The delay doubles after each restart that did not help. */
@@ -106,7 +107,9 @@ export function isBeyondRepair(
   freeBytes: number,
 ): boolean {
   const isBroken =
-    status === "failed" || (status === "stuck" && checks >= RESTART_AFTER_CHECKS.stuck);
+    status === "failed" ||
+    status === "unrecovered" ||
+    (status === "stuck" && checks >= RESTART_AFTER_CHECKS.stuck);
   const hasSpace = freeBytes >= REPLACEMENT_FREE_BYTES && !/no space|quota/.test(reason);
   return isBroken && hasSpace && restarts >= DAMAGED_AFTER_RESTARTS;
 }
