@@ -3,7 +3,11 @@ import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { LongestFirstSequencer } from "./test/support/harness/longest-first.ts";
 import { SuiteReporter } from "./test/support/harness/suite-reporter.ts";
-import { type ProjectName, VITEST_PROJECTS } from "./test/support/harness/test-projects.ts";
+import {
+  type ProjectName,
+  VITEST_PROJECTS,
+  WORKERS,
+} from "./test/support/harness/test-projects.ts";
 
 /** Ends what hangs. It says nothing about speed: a machine may be ten times slower than usual. */
 const testTimeout = 180_000;
@@ -26,19 +30,17 @@ const loader = {
 /** Files share their worker's modules: loading them anew for each file took half of the time. */
 const shared = { ...patient, ...loader, isolate: false };
 
-/** Tests of real servers mostly wait for leases, drains and timeouts. A quick test uses a third of a core, and a slow test half. */
-const workersPerCore = process.env["WEIR_TEST_SUITE"] === "quick" ? 3 : 2;
+const cores = availableParallelism();
 
 const waiting = {
-  maxWorkers: Math.min(8, workersPerCore * availableParallelism()),
+  maxWorkers: WORKERS.waiting(cores, process.env["WEIR_TEST_SUITE"] === "quick"),
   sequence: { groupOrder: 1 },
 };
 
 /** Weir reacts to an overloaded machine, so a test that generates load would change the results of its neighbours. */
 const alone = { maxWorkers: 1, sequence: { groupOrder: 2 } };
 
-/** A long run starts dozens of servers, and needs two cores. */
-const runs = { maxWorkers: Math.max(1, availableParallelism() >> 1), sequence: { groupOrder: 3 } };
+const runs = { maxWorkers: WORKERS.runs(cores), sequence: { groupOrder: 3 } };
 
 /** At the lowest priority, a test may have to wait until all other tests have ended. */
 const computing = { ...shared, testTimeout: 7_200_000, hookTimeout: 7_200_000 };
@@ -63,8 +65,7 @@ export default defineConfig({
   test: {
     reporters: ["default", new SuiteReporter()],
     sequence: { sequencer: LongestFirstSequencer },
-    // The default leaves one core to the runner, which is half of a small machine.
-    maxWorkers: Math.max(2, availableParallelism() - 1),
+    maxWorkers: WORKERS.computing(cores),
     projects: [
       { resolve, test: project("unit", shared) },
       { test: project("simulation", computing) },

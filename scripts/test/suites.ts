@@ -1,7 +1,11 @@
 /** The three suites: the vitest runs of which each consists, and the time that it may take. */
 import { globSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { type ProjectName, VITEST_PROJECTS } from "../../test/support/harness/test-projects.ts";
+import {
+  type ProjectName,
+  VITEST_PROJECTS,
+  WORKERS,
+} from "../../test/support/harness/test-projects.ts";
 
 export type SuiteName = "quick" | "full" | "release";
 
@@ -29,6 +33,9 @@ export interface Suite {
 
 const ROOT = join(import.meta.dirname, "../..");
 
+const COMPUTING = WORKERS.computing(2);
+const WAITING = WORKERS.waiting(2, false);
+
 /** Ends the title of a test of `test:full` in a file of `npm test`. */
 const MARK = /\[full\]/;
 
@@ -41,12 +48,12 @@ const MARKED = { titles: MARK, source: MARK };
 const SEEDED = { source: /\bPROPERTY_SEED\b/ };
 
 /** Simulations use virtual time, so waiting for the CPU cannot change their results. */
-const BACKGROUND = { workers: 2, isBackground: true } as const;
+const BACKGROUND = { workers: COMPUTING, isBackground: true } as const;
 
 const MAIN_FEATURES: Step = {
   title: "The main features, with real servers",
   projects: ["main-features"],
-  workers: 6,
+  workers: WORKERS.waiting(2, true),
   ...UNMARKED,
 };
 
@@ -58,7 +65,7 @@ export const SUITES: Readonly<Record<SuiteName, Suite>> = {
       {
         title: "Unit, contract and simulation tests",
         projects: ["unit", "simulation"],
-        workers: 2,
+        workers: COMPUTING,
         ...UNMARKED,
       },
       MAIN_FEATURES,
@@ -70,8 +77,13 @@ export const SUITES: Readonly<Record<SuiteName, Suite>> = {
     steps: [
       { title: "Simulations marked [full]", projects: ["simulation"], ...MARKED, ...BACKGROUND },
       { title: "Long simulations", projects: ["long-simulation"], ...BACKGROUND },
-      { title: "Tests marked [full]", projects: ["unit", "main-features"], workers: 4, ...MARKED },
-      { title: "Slow tests", projects: ["full", "isolated", "integration"], workers: 4 },
+      {
+        title: "Tests marked [full]",
+        projects: ["unit", "main-features"],
+        workers: WAITING,
+        ...MARKED,
+      },
+      { title: "Slow tests", projects: ["full", "isolated", "integration"], workers: WAITING },
       // The slow tests use both cores of a small machine, and would starve the servers that these tests start.
       { title: "Builds and linters", projects: ["builds"], ...BACKGROUND },
       { title: "Tests that run alone", projects: ["alone"], workers: 1 },
@@ -88,9 +100,9 @@ export const SUITES: Readonly<Record<SuiteName, Suite>> = {
         ...SEEDED,
         ...BACKGROUND,
       },
-      { title: "Long runs with outside software", projects: ["runs"], workers: 1 },
-      { title: "Property tests", projects: ["unit", "integration"], workers: 4, ...SEEDED },
-      { title: "Slow tests", projects: ["release"], workers: 4 },
+      { title: "Long runs with outside software", projects: ["runs"], workers: WORKERS.runs(2) },
+      { title: "Property tests", projects: ["unit", "integration"], workers: WAITING, ...SEEDED },
+      { title: "Slow tests", projects: ["release"], workers: WAITING },
       { title: "Tests that run alone", projects: ["release-alone"], workers: 1 },
     ],
   },
@@ -101,11 +113,11 @@ export const COVERED_STEPS: readonly Step[] = [
   {
     title: "Unit and contract tests, with coverage",
     projects: ["unit"],
-    workers: 2,
+    workers: COMPUTING,
     isCovered: true,
     ...UNMARKED,
   },
-  { title: "Simulation tests", projects: ["simulation"], workers: 2, ...UNMARKED },
+  { title: "Simulation tests", projects: ["simulation"], workers: COMPUTING, ...UNMARKED },
   MAIN_FEATURES,
 ];
 

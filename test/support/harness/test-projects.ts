@@ -84,3 +84,13 @@ export const VITEST_PROJECTS = {
 };
 
 export type ProjectName = keyof typeof VITEST_PROJECTS;
+
+/** How many files run at once, by the kind of project. The budgets of the suites assume two cores. */
+export const WORKERS = {
+  /** The default of vitest leaves one core to the runner, which is half of a small machine. */
+  computing: (cores: number): number => Math.max(2, cores - 1),
+  /** Tests of real servers mostly wait for leases and timeouts. A quick test uses a third of a core, and a slow test half. */
+  waiting: (cores: number, isQuick: boolean): number => Math.min(8, (isQuick ? 3 : 2) * cores),
+  /** A long run starts dozens of servers, and needs two cores. */
+  runs: (cores: number): number => Math.max(1, cores >> 1),
+} as const;
