@@ -39,7 +39,12 @@ export async function runPlanCommand(flags: PlanFlags): Promise<number | undefin
     return replay({ ...scenario, seed: flags.seed ?? flags.first }, flags.break);
   if (modeCount > 1 || planted === undefined) return undefined;
   if (flags.measure) {
-    const rate = await measureHitRate(scenario ?? readStoredPlan(flags.break), planted);
+    const rate = await measureHitRate(
+      scenario ?? readStoredPlan(flags.break),
+      planted,
+      ({ hits, runs }) =>
+        process.stderr.write(`So far, ${hits} of ${runs} seeds show the fault.\n`),
+    );
     say(describeHitRate(rate));
     return rate.isReliable ? 0 : 1;
   }

@@ -70,11 +70,15 @@ export async function firstHit(
 export async function measureHitRate(
   scenario: Scenario,
   planted: DetectableFault,
+  onHit?: (soFar: HitRate) => void,
 ): Promise<HitRate> {
   const plans = seededPlans(scenario, seedRange(SAMPLE.first, SAMPLE.count));
   let hits = 0;
-  for await (const { seed } of findHits(plans, planted))
-    if (++hits === NEEDED_HITS) return { hits, runs: seed - SAMPLE.first + 1, isReliable: true };
+  for await (const { seed } of findHits(plans, planted)) {
+    const runs = seed - SAMPLE.first + 1;
+    if (++hits === NEEDED_HITS) return { hits, runs, isReliable: true };
+    onHit?.({ hits, runs, isReliable: false });
+  }
   return { hits, runs: SAMPLE.count, isReliable: false };
 }
 
