@@ -103,7 +103,7 @@ export function backupMoveNotes(
       "operations that work stay at the primaries, unless the evidence says that all requests follow",
       agent === undefined
         ? "the shares shown follow health checks alone, and omit the callers' own ejections"
-        : "NEXT divides only this service's requests, and omits moved operations and a Route's subsets and fallbacks",
+        : "NEXT divides only this service's requests, and omits trials, operations that have moved alone, and a Route's subsets and fallbacks",
     );
   return notes.map(printable);
 }

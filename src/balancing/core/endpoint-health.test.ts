@@ -17,11 +17,11 @@ const EVENTS = {
   lateAnswer: { type: "answered", beganAtMs: -1 },
   probe: { type: "connected", isProven: true },
   agentProbe: { type: "connected", isProven: false },
-  trial: { type: "trial-began", maxBackoffMs: 30_000 },
+  trial: { type: "trial-began" },
   peer: { type: "peer-recovered" },
-  overload: { type: "peers-reviewed", areOverloaded: true },
+  overload: { type: "reviewed", arePeersOverloaded: true },
   pardon: { type: "pardoned" },
-  time: { type: "time-passed" },
+  time: { type: "reviewed", arePeersOverloaded: false },
 } satisfies Record<string, HealthEvent>;
 
 type Name = keyof typeof EVENTS;
@@ -55,7 +55,7 @@ test.each<[Name[], Record<string, string>]>([
       "skipped connect": "timeout",
       "failed errors": "errors silence",
       "failed connect": "refusal",
-      serving: "answer pardon time",
+      serving: "answer overload pardon time",
     },
   ],
   [
@@ -71,7 +71,7 @@ test.each<[Name[], Record<string, string>]>([
   ],
   [
     ["refusal", "agentProbe", "trial"],
-    { ...UNRECOVERED, serving: "answer pardon", unproven: "time" },
+    { ...UNRECOVERED, serving: "answer pardon", unproven: "overload time" },
   ],
 ])("after the events %j, only the listed events change the state", (history, expected) => {
   const health = after(...history);

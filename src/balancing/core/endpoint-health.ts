@@ -1,5 +1,5 @@
 /** The state machine for one caller's opinion of one endpoint. `nextHealth` makes every transition. */
-import { ejectionMs, LONGEST_EJECTION_MS } from "./ejection-time.ts";
+import { FIRST_TRIAL_MS, LONGEST_EJECTION_MS, trialBackoffMs } from "./ejection-time.ts";
 
 /**
  * - `skipped`: equal instances take the endpoint's requests. Backups do not, because the evidence is weak.
@@ -28,27 +28,21 @@ export interface EndpointHealth {
   readonly untilMs: number | undefined;
 }
 
+/** The evidence against the endpoint suffices for the state that the event names. */
+type Ejected = { readonly type: "skipped" | "failed"; cause: FailureCause; why: string };
+
 export type HealthEvent =
-  /** The evidence against the endpoint suffices for the state that the event names. */
-  | { readonly type: "skipped" | "failed"; readonly cause: FailureCause; readonly why: string }
+  | Ejected
   | { readonly type: "answered"; readonly beganAtMs: number }
   /** A probe has connected. `isProven` is false if it reached only the endpoint's agent. */
   | { readonly type: "connected"; readonly isProven: boolean }
-  | { readonly type: "trial-began"; readonly maxBackoffMs: number }
-  | { readonly type: "peer-recovered" }
-  | { readonly type: "peers-reviewed"; readonly areOverloaded: boolean }
-  /** The ejection has lost its purpose, or newer evidence overrides it. */
-  | { readonly type: "pardoned" }
-  | { readonly type: "time-passed" };
+  /** Expires weak evidence and an unfinished trial. */
+  | { readonly type: "reviewed"; readonly arePeersOverloaded: boolean }
+  /** `pardoned`: the ejection has lost its purpose, or newer evidence overrides it. */
+  | { readonly type: "trial-began" | "peer-recovered" | "pardoned" };
 
 /** The value of `untilMs` for a trial that waits neither for a backoff nor for its share of the requests. */
 export const AT_ONCE = Number.NEGATIVE_INFINITY;
-
-/** Failing programs recover more slowly than starting ones, so trials begin at the third step of the backoff: 4 s. */
-const FIRST_STEP = 3;
-
-/** Weak evidence expires if no trial has renewed it for this long. */
-const SKIP_EXPIRY_MS = 2 * LONGEST_EJECTION_MS;
 
 export const SERVING: EndpointHealth = {
   state: "serving",
@@ -61,11 +55,6 @@ export const SERVING: EndpointHealth = {
   untilMs: undefined,
 };
 
-/** Needs no jitter, because each caller sees failures at different times. @param trials the trials so far */
-export function trialBackoffMs(trials: number): number {
-  return ejectionMs(FIRST_STEP + trials, () => 0);
-}
-
 /** Returns `health` itself if the event changes nothing. */
 export function nextHealth(
   health: EndpointHealth,
@@ -75,82 +64,57 @@ export function nextHealth(
   switch (event.type) {
     case "skipped":
     case "failed":
-      return ejected(health, event.type, event.cause, event.why, nowMs);
+      return ejected(health, event, nowMs);
     case "answered":
       // A late response disproves silence. It says nothing about later errors, or about new connections.
       return health.cause === "silence" || event.beganAtMs >= health.sinceMs ? SERVING : health;
     case "connected":
       return connected(health, event.isProven, nowMs);
     case "trial-began":
-      return tried(health, event.maxBackoffMs, nowMs);
+      return tried(health, nowMs);
     case "peer-recovered":
-      return health.untilMs === undefined || health.state === "on-trial"
-        ? health
-        : { ...health, untilMs: AT_ONCE };
-    case "peers-reviewed":
-      return health.state === "failed" && health.spills !== event.areOverloaded
-        ? { ...health, spills: event.areOverloaded }
-        : health;
+      return needsTrial(health) ? { ...health, untilMs: AT_ONCE } : health;
     case "pardoned":
       return SERVING;
-    case "time-passed":
-      return aged(health, nowMs);
+    case "reviewed":
+      return reviewed(health, event.arePeersOverloaded, nowMs);
   }
 }
 
-function ejected(
-  health: EndpointHealth,
-  state: "skipped" | "failed",
-  cause: FailureCause,
-  why: string,
-  nowMs: number,
-): EndpointHealth {
-  if (health.cause === undefined) {
-    const untilMs = cause === "connect" ? undefined : nowMs + trialBackoffMs(0);
-    // An endpoint that has not recovered from a failure needs no lasting evidence again.
-    const next = health.state === "serving" ? state : "failed";
-    return {
-      ...health,
-      state: next,
-      cause,
-      why,
-      sinceMs: nowMs,
-      triedAtMs: nowMs,
-      trials: 0,
-      untilMs,
-    };
-  }
-  const worst = health.state === "failed" ? "failed" : state;
-  if (cause === "connect" && health.cause !== "connect")
-    return ejected({ ...SERVING, spills: health.spills }, worst, cause, why, nowMs);
-  return worst === health.state ? health : { ...health, state: worst, why };
+/** Whether the endpoint accepts connections, but is ejected because it fails requests. */
+export function needsTrial({ cause }: EndpointHealth): boolean {
+  return cause === "errors" || cause === "silence";
 }
 
 function connected(health: EndpointHealth, isProven: boolean, nowMs: number): EndpointHealth {
-  if (health.state === "unproven" && isProven) return SERVING;
-  if (health.cause !== "connect") return health;
+  if (health.cause !== "connect") return health.state === "unproven" && isProven ? SERVING : health;
   if (isProven || health.state === "skipped") return SERVING;
   const why = "its application has not answered since it was unreachable";
   return { ...SERVING, state: "unproven", why, sinceMs: nowMs };
 }
 
-function tried(health: EndpointHealth, maxBackoffMs: number, nowMs: number): EndpointHealth {
-  if (health.state !== "unproven" && health.untilMs === undefined) return health;
-  const isUnproven = health.cause === undefined;
+function tried(health: EndpointHealth, nowMs: number): EndpointHealth {
+  if (health.state === "unproven")
+    return { ...health, state: "on-trial", untilMs: nowMs + FIRST_TRIAL_MS };
   const trials = health.trials + 1;
-  const backoffMs = trialBackoffMs(isUnproven ? health.trials : trials);
-  return {
-    ...health,
-    state: isUnproven ? "on-trial" : health.state,
-    trials,
-    triedAtMs: nowMs,
-    untilMs: nowMs + Math.min(maxBackoffMs, backoffMs),
-  };
+  const untilMs = nowMs + trialBackoffMs(trials);
+  return needsTrial(health) ? { ...health, trials, triedAtMs: nowMs, untilMs } : health;
 }
 
-function aged(health: EndpointHealth, nowMs: number): EndpointHealth {
+function reviewed(health: EndpointHealth, spills: boolean, nowMs: number): EndpointHealth {
   const { state, untilMs, triedAtMs } = health;
+  if (state === "failed") return spills === health.spills ? health : { ...health, spills };
   if (untilMs === undefined || nowMs < untilMs) return health;
   if (state === "on-trial") return { ...health, state: "unproven", untilMs: undefined };
-  return state === "skipped" && nowMs - triedAtMs >= SKIP_EXPIRY_MS ? SERVING : health;
+  return nowMs - triedAtMs >= 2 * LONGEST_EJECTION_MS ? SERVING : health;
+}
+
+function ejected(health: EndpointHealth, event: Ejected, nowMs: number): EndpointHealth {
+  const { cause, why } = event;
+  // An endpoint that has not recovered from a failure needs no lasting evidence again.
+  const state = health.state === "serving" || health.state === "skipped" ? event.type : "failed";
+  if (health.cause === "connect" || (health.cause !== undefined && cause !== "connect"))
+    return state === health.state ? health : { ...health, state, why };
+  const untilMs = cause === "connect" ? undefined : nowMs + FIRST_TRIAL_MS;
+  return { ...health, state, cause, why, sinceMs: nowMs, triedAtMs: nowMs, trials: 0, untilMs };
 }

@@ -13,7 +13,7 @@ export interface ExplainInput extends PickSimulationInput {
   /** The endpoints that the agent uses. Default: all. */
   readonly subset?: SubsetOptions | undefined;
   readonly loads: Iterable<EndpointLoad>;
-  /** Returns why the agent's settings forbid an endpoint, whatever its health: `unix-socket`, `loopback` or `port`. */
+  /** Returns why the agent's settings or an endpoint's failing operations keep requests away, whatever its health. */
   readonly objection: (endpoint: Endpoint) => AvoidanceReason | undefined;
 }
 
@@ -34,7 +34,7 @@ export interface BalancingExplanation {
 }
 
 function isForbidding(objection: AvoidanceReason | undefined): boolean {
-  return ["unix-socket", "loopback", "strict-mode"].includes(objection?.by ?? "");
+  return ["unix-socket", "loopback", "strict-mode", "moved"].includes(objection?.by ?? "");
 }
 
 /**

@@ -7,6 +7,7 @@ export interface AvoidanceReason {
    * `unix-socket`: the agent's settings forbid the socket. `port`: the configured port is missing, so requests fail.
    * `weight`: the weight is 0. `subset`: outside the agent's subset. `loopback`: a loopback address on another machine.
    * `strict-mode`: the endpoint does not accept TLS. `errors`, `slow`: the endpoint gets less than its share.
+   * `operations`: the operations that the endpoint fails go elsewhere. `moved`: all requests have followed them.
    */
   readonly by:
     | "unix-socket"
@@ -20,7 +21,9 @@ export interface AvoidanceReason {
     | "subset"
     | "priority"
     | "errors"
-    | "slow";
+    | "slow"
+    | "operations"
+    | "moved";
   readonly why: string;
 }
 

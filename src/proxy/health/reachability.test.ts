@@ -96,6 +96,22 @@ test("an ejected endpoint is probed with exponential backoff, and restored when 
   expect(retired).toEqual(["default/orders/b/b-run-1"]);
 });
 
+test.each([
+  [29_000, 2_000],
+  [30_000, 1_000],
+])("an endpoint that fails %d ms after its return is probed after %d ms", async (upMs, pauseMs) => {
+  const { ejections, suspect, pass, alive, probed } = serviceOf("ab");
+  alive.set(2, 0);
+  ejections.connectFailed(suspect("b"), "refused");
+  await pass(1_000);
+  await pass(upMs);
+  ejections.connectFailed(suspect("b"), "refused");
+  await pass(pauseMs - 1);
+  expect(probed).toEqual([2]);
+  await pass(1);
+  expect(probed).toEqual([2, 2]);
+});
+
 test("if all endpoints are ejected, all of them still get requests", async () => {
   const { ejections, suspect, pickedIds, pass, alive, clock } = serviceOf("abc");
   for (const id of "abc") ejections.connectFailed(suspect(id), "unreachable");

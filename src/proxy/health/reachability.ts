@@ -1,5 +1,4 @@
 import {
-  countConsecutiveFailures,
   ejectionMs,
   FIRST_TRIAL_MS,
   LONGEST_EJECTION_MS,
@@ -80,11 +79,9 @@ export class ReachabilityMonitor {
     // Probe without a backoff until it is clear whether the endpoint is busy or down, however rare its requests are.
     if (!isDown(load)) return void (this.#pending.has(load) || this.#probeLater(suspect));
     const history = this.#historyOf(load);
-    const { consecutiveFailures, returnedAtMs } = history;
-    history.consecutiveFailures = countConsecutiveFailures(
-      consecutiveFailures,
-      nowMs - returnedAtMs,
-    );
+    // An endpoint that fails soon after its return has not really recovered.
+    if (nowMs - history.returnedAtMs >= LONGEST_EJECTION_MS) history.consecutiveFailures = 0;
+    history.consecutiveFailures += 1;
     this.#probeLater(suspect);
     this.#deps.onReachability?.(service);
     // Unless an endpoint responds, probe them all, so that requests do not have to find each dead one on their way to a backup.

@@ -10,7 +10,7 @@ import { mix32 } from "../../shared/core/hash.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import { UpstreamService } from "../upstream/upstream-service.ts";
 import { ANY_ATTEMPT } from "./core/service-health.ts";
-import { REQUESTS_PER_TRIAL } from "./core/trial-schedule.ts";
+import { REQUESTS_PER_TRIAL } from "./core/trials.ts";
 
 const SETTINGS = {
   connectTimeoutMs: 1_000,

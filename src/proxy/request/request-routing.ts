@@ -11,7 +11,6 @@ import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { OutboundRequest } from "../health/core/request-kind.ts";
 import { type FailedEndpoints, NO_FAILURES } from "../selection/failed-endpoints.ts";
 import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
-import { pickTrial } from "../upstream/pick-trial.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { BypassedBackend, RequestRouter, RoutingQuery } from "./router.ts";
 
@@ -112,7 +111,7 @@ export class RequestRouting<Request extends OutboundRequest> implements RoutingQ
     const { request, decision } = this;
     const balancer = service.choiceOf(decision.backend.subset);
     if (balancer.canServe(spent) && !balancer.isAvoided(tried)) return service;
-    if (tried.length === 0 && pickTrial(service.health, balancer, { request, nowMs }))
+    if (tried.length === 0 && service.health.trials.pick(balancer, { request, nowMs }))
       return service;
     const next = this.#alternative(failures, nowMs);
     if (next === undefined) return service;

@@ -17,7 +17,6 @@ import type { OutboundRequest } from "../health/core/request-kind.ts";
 import { type FailedEndpoints, NO_FAILURES } from "../selection/failed-endpoints.ts";
 import { REDIRECT_BACKEND_NAME } from "../telemetry/route-stats.ts";
 import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
-import { pickTrial } from "../upstream/pick-trial.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 
 export interface RoutedServices {
@@ -159,7 +158,7 @@ export class RequestRouter<Request extends OutboundRequest> implements RoutingCo
   #takesTrial(backend: Backend, upstream: UpstreamService): boolean {
     const [request, nowMs] = [this.#request, this.#nowMs];
     const balancer = upstream.choiceOf(backend.subset);
-    if (request && pickTrial(upstream.health, balancer, { request, nowMs })) return true;
+    if (request && upstream.health.trials.pick(balancer, { request, nowMs })) return true;
     this.passedOver ??= backend;
     return false;
   }

@@ -176,7 +176,7 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   /** Checks for a silent endpoint when the client closes, because a hanging instance may never end the attempt. */
   clientEnded(nowMs: number): void {
     const result = this.#classify("client-gone", 0, "cancelled", nowMs);
-    if (MEANING_OF[result].ofInstance === undefined) return;
+    if (!MEANING_OF[result].ejects) return;
     this.#phase = "judged";
     this.service.judge(this.load, result, this.beganAtMs, nowMs, nowMs, this);
   }
@@ -226,8 +226,7 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
 
   #reportToDetour(nowMs: number): void {
     // A wait says nothing about an operation unless the instance had the whole request.
-    const isUnasked =
-      MEANING_OF[this.result].ofOperation === "silence" && !this.#isAsked(this.request);
+    const isUnasked = MEANING_OF[this.result].cause === "silence" && !this.#isAsked(this.request);
     const hasEndedMove = this.#detour?.ended(this, isUnasked ? "unknown" : this.result, nowMs);
     // The scores from the outage would keep requests away from all but the first primary that has recovered.
     if (hasEndedMove) this.service.healthChanged(this.choice.balancer.primaries);
@@ -334,7 +333,7 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     const bypassed = routing?.bypassed;
     if (isPinned) return;
     if (bypassed !== undefined && bypassed.service !== service)
-      bypassed.service.health.trials.schedule.countRequest();
+      bypassed.service.health.trials.requests += 1;
     const fallback = bypassed && routing?.fallbackName;
     if (!fallback && load.endpoint.priority <= this.choice.balancer.primaryPriority) return;
     this.#displaced = {
@@ -355,7 +354,8 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     if (result === undefined || this.isUnreached) return;
     const hasOther = (besides: readonly EndpointLoad[]): boolean =>
       this.#selection.hasBackup(nowMs, besides);
-    this.#selection.detour?.backupAnswered(this.load, result, hasOther, nowMs);
+    const { detour } = this.#selection;
+    if (detour?.isDiverted) return void detour.backupAnswered(this.load, result, hasOther, nowMs);
     // Requests that returned to the primaries would yield no evidence for moving on to the next group.
     if (result === "failed" && this.#selection.groups?.hasWorkingGroup(this.service, nowMs)) return;
     // Without evidence that the primaries have served the operation, such a status may be the right response.

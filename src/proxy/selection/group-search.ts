@@ -4,7 +4,6 @@ import type { RoutingDecision } from "../../routing/core/decide.ts";
 import { failoverSubset } from "../../routing/core/failover-subset.ts";
 import type { LabelSubset } from "../../routing/core/label-subset.ts";
 import type { OutboundRequest } from "../health/core/request-kind.ts";
-import { pickTrial } from "../upstream/pick-trial.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { EndpointGroup, PortRequest } from "./endpoint-group.ts";
 import type { FailedEndpoints } from "./failed-endpoints.ts";
@@ -130,7 +129,7 @@ export class GroupSearch {
     const { service } = group;
     service.health.review(nowMs);
     if (failures.tried.length > 0) return false;
-    const trial = pickTrial(service.health, service.choiceOf(this.subset), { request, nowMs });
+    const trial = service.health.trials.pick(service.choiceOf(this.subset), { request, nowMs });
     return trial !== undefined && this.#hasPort(group, trial);
   }
 

@@ -1,10 +1,11 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import type { AttemptResult } from "../health/core/attempt-result.ts";
 import type { BackupResult } from "../health/core/backup-record.ts";
-import { Detour, type WatchedAttempt } from "../health/core/detour.ts";
-import { LASTING_MOMENTS } from "../health/core/failure-run.ts";
-import type { OperationRecord } from "../health/core/operation-record.ts";
+import { Detour } from "../health/core/detour.ts";
+import type { WatchedAttempt } from "../health/core/operation-evidence.ts";
+import type { Operation, Operations } from "../health/core/operations.ts";
 import type { OutboundRequest } from "../health/core/request-kind.ts";
+import { SEVERAL } from "../health/core/tally.ts";
 import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
 
 /** One request's part in the `Detour` of a backend that has a backup, a fallback or a standby group. */
@@ -15,16 +16,17 @@ export class RequestDetour {
   /** Whether the detour has decided where the request goes. */
   #isPlanned = false;
   readonly #detour: Detour;
-  readonly #operation: OperationRecord;
-  readonly #own: OperationRecord;
+  readonly #operation: Operation;
+  /** For the first request of a path, the record that also learns of its success. */
+  readonly #own: Operation;
   /** Whether the request leaves a failing primary for another, without taking its session along. */
   #leavesAlone = false;
 
-  constructor(balancer: EndpointBalancer, request: OutboundRequest) {
+  constructor(balancer: EndpointBalancer, operations: Operations, request: OutboundRequest) {
     this.balancer = balancer;
-    balancer.detour ??= new Detour();
+    balancer.detour ??= new Detour(operations);
     this.#detour = balancer.detour;
-    ({ operation: this.#operation, own: this.#own } = this.#detour.operationOf(request));
+    ({ found: this.#operation, own: this.#own } = operations.add(request));
   }
 
   /** Whether the request goes to another place than the backend's other requests. */
@@ -34,38 +36,44 @@ export class RequestDetour {
 
   /** Whether a failure of the request at a primary is already known, and is no reason to eject that primary. */
   get isTrial(): boolean {
-    return this.#isPlanned && this.#operation.failures > 0 && this.#operation.atBackup.isServing;
+    const operation = this.#operation;
+    return (
+      this.#isPlanned && this.#detour.of(operation) !== undefined && operation.atBackup.isServing()
+    );
   }
 
   /** Whether there is evidence to act on. If ejections or health checks have moved the traffic, they also decide on the trials. */
   isDue(nowMs: number): boolean {
-    this.#detour.review(nowMs);
-    return (
-      this.#detour.isProven && this.balancer.hasUsablePrimary && !this.#hasBetterPrimary(nowMs)
-    );
+    const [detour, { balancer }] = [this.#detour, this];
+    detour.review(nowMs);
+    if (!detour.isProven || !balancer.hasUsablePrimary) return false;
+    const fails = (one: EndpointLoad): unknown =>
+      detour.against(one, nowMs)?.isFailing(this.#operation);
+    return !(this.#hasBetterPrimary && balancer.candidates.some(fails));
   }
 
-  #hasBetterPrimary(nowMs: number): boolean {
-    const { balancer } = this;
+  get #hasBetterPrimary(): boolean {
+    const { isAtPrimaries, candidates } = this.balancer;
     return (
-      this.#operation.places.hasBetterPrimary(balancer.candidates, nowMs) && balancer.isAtPrimaries
+      isAtPrimaries && candidates.some((one) => !this.#detour.hasFailedAt(one, this.#operation))
     );
   }
 
   /** Whether the request should go to another primary than this one, which keeps failing its operation. */
-  avoids(load: EndpointLoad, client: () => number, nowMs: number): boolean {
-    const { places, servedClient, isWrite, workedAtMs } = this.#operation;
-    if (servedClient === undefined || !this.#hasBetterPrimary(nowMs)) return false;
-    const sinceMs = places.failsSinceMs(load, client(), nowMs);
-    if (sinceMs === undefined) return false;
+  avoids(load: EndpointLoad, nowMs: number): boolean {
+    const operation = this.#operation;
+    const evidence = this.#detour.against(load, nowMs);
+    if (!evidence?.isFailing(operation) || !this.#hasBetterPrimary) return false;
+    if (evidence.takesTrial(false, nowMs)) return false;
     // A session follows only a write, and only once another primary has served it.
-    this.#leavesAlone = !isWrite || workedAtMs < sinceMs;
+    this.#leavesAlone =
+      !operation.isWrite || operation.servedAtMs < (evidence.of(operation)?.sinceMs ?? 0);
     return true;
   }
 
   /** The backups that the request should leave for others. */
   get rejectingBackups(): EndpointLoad[] {
-    return this.#operation.places.rejectingBackups;
+    return [...this.#operation.atBackup.rejecting];
   }
 
   diverts(isRepeatable: boolean, nowMs: number): boolean {
@@ -97,27 +105,25 @@ export class RequestDetour {
   /** @returns whether the attempt has ended a move */
   ended(attempt: WatchedAttempt, result: AttemptResult, nowMs: number): boolean {
     const wasProven = this.#detour.isProven;
-    this.#detour.ended(attempt, result, nowMs);
-    if (result === "worked" && this.#own !== this.#operation) {
-      this.#own.servedClient ??= attempt.client;
-      this.#own.worked((attempt.firstByteAtMs ?? nowMs) - attempt.beganAtMs, nowMs);
-    }
+    this.#detour.ended(attempt, this.#operation, result, nowMs);
+    if (result === "worked" && this.#own !== this.#operation)
+      this.#own.served(attempt, (attempt.firstByteAtMs ?? nowMs) - attempt.beganAtMs, nowMs);
     return wasProven && !this.#detour.isProven;
   }
 
-  /** @param hasOther whether a backup remains besides the given ones */
+  /** Call for a diverted request. @param hasOther whether a backup remains besides the given ones */
   backupAnswered(
     load: EndpointLoad,
     result: BackupResult,
     hasOther: (besides: readonly EndpointLoad[]) => boolean,
     nowMs: number,
   ): void {
-    if (!this.isDiverted) return;
-    this.#operation.places.backupAnswered(load, result, nowMs);
-    const rejecting = result === "served" ? [] : this.rejectingBackups;
-    // If a few backups have rejected the operation, the others are presumed to do so too.
-    const isOnlyOne =
-      rejecting.length > 0 && rejecting.length < LASTING_MOMENTS && hasOther(rejecting);
-    if (!isOnlyOne) this.#detour.backupAnswered(this.#operation, result, nowMs);
+    const { rejecting } = this.#operation.atBackup;
+    const isRejection = result === "failed" || result === "declined";
+    // If several backups have rejected the operation, the others are presumed to do so too.
+    if (isRejection && rejecting.size + 1 < SEVERAL && hasOther([...rejecting, load]))
+      rejecting.add(load);
+    else this.#detour.backupAnswered(this.#operation, result, nowMs);
+    if (this.#operation.atBackup.isRejecting()) rejecting.clear();
   }
 }

@@ -1,3 +1,4 @@
+import { needsTrial } from "../../balancing/core/endpoint-health.ts";
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import { isInSubset, type LabelSubset, narrowSubset } from "../../routing/core/label-subset.ts";
 import type { HeaderList } from "../../routing/core/message-changes.ts";
@@ -11,13 +12,11 @@ import type { RoutedPath } from "../exchange.ts";
 import type { ExternalAccess } from "../external/external-access.ts";
 import { toExternalRequest, whyWrongProtocol } from "../external/external-request.ts";
 import { clientOf, isRepeatable, type OutboundRequest } from "../health/core/request-kind.ts";
-import { isEjectedForRequests } from "../health/core/trials.ts";
 import type { ReachabilityMonitor } from "../health/reachability.ts";
 import type { RequestRouting } from "../request/request-routing.ts";
 import { isReplacedByStandby, usableInstance, whyNoDestination } from "../upstream/destination.ts";
 import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
 import type { EndpointPauses } from "../upstream/endpoint-pauses.ts";
-import { pickTrial } from "../upstream/pick-trial.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { explainUnroutable } from "../upstream/why-empty.ts";
 import type { PortRequest } from "./endpoint-group.ts";
@@ -187,7 +186,7 @@ export class Selection<Request extends OutboundRequest> {
     if (!balancer.hasBackups && !service.standby && !this.routing?.hasFallback) return;
     // The other backends of a split would get the requests, which would flood a canary, or hide its errors.
     if (this.routing?.isSplit) return;
-    const detour = new RequestDetour(balancer, request);
+    const detour = new RequestDetour(balancer, service.health.operations, request);
     this.detour = detour;
     if (!detour.isDue(nowMs) || !this.hasBackup(nowMs)) return;
     if (detour.diverts(this.retryAttempts > 0 && isRepeatable(request), nowMs)) this.divert(nowMs);
@@ -251,7 +250,7 @@ export class Selection<Request extends OutboundRequest> {
   #leavesFailing(load: EndpointLoad, nowMs: number): boolean {
     const { detour, failures } = this;
     if (detour === undefined || failures.tried.includes(load)) return false;
-    if (!detour.avoids(load, () => this.client, nowMs)) return false;
+    if (!detour.avoids(load, nowMs)) return false;
     this.failures = withUnready(failures, [load], []);
     this.#home = undefined;
     return true;
@@ -362,7 +361,7 @@ export class Selection<Request extends OutboundRequest> {
   /** Whether an attempt tests an ejected endpoint, although the request could have gone elsewhere. */
   isTrial({ load, balancer }: Choice, nowMs: number): boolean {
     if (
-      !isEjectedForRequests(load) ||
+      !needsTrial(load.health) ||
       this.service.health.trials.isRejectedByBackup(this.request, nowMs)
     )
       return false;
@@ -461,7 +460,7 @@ export class Selection<Request extends OutboundRequest> {
       fits,
     );
     if (picked === undefined || failures.tried.length > 0) return picked;
-    const trial = pickTrial(service.health, balancer, { request, picked, nowMs });
+    const trial = service.health.trials.pick(balancer, { request, picked, nowMs });
     return trial !== undefined && fits(trial) ? trial : picked;
   }
 
@@ -485,7 +484,7 @@ export class Selection<Request extends OutboundRequest> {
     if (latest === undefined || failures.spent.length > 0 || failures.firstFailed) return undefined;
     if (!service.waitsForBusy || balancer.isAtPrimaries || !balancer.ejected.includes(latest))
       return undefined;
-    return service.health.trials.wasRejectedByBackup(this.request) ? latest : undefined;
+    return service.health.operations.find(this.request).atBackup.isRejecting() ? latest : undefined;
   }
 
   #findHome(nowMs: number): EndpointLoad | undefined {
@@ -494,15 +493,14 @@ export class Selection<Request extends OutboundRequest> {
     if (home === undefined) return undefined;
     const { health } = service;
     const balancer = service.choiceOf(this.subset);
-    const hasFailed =
-      health.endsSessions(home) && !health.trials.admits(home, request, true, nowMs);
+    const hasFailed = health.endsSessions(home) && !health.trials.admits(home, request, nowMs);
     // A backend that cannot serve may have been chosen for the trial of another endpoint.
     if (hasFailed && (balancer.canServe([]) || this.routing?.hasOtherBackend(balancer, nowMs)))
       return undefined;
     const isRecalled =
       home.endpoint.priority > balancer.primaryPriority &&
       (balancer.isAtPrimaries ||
-        pickTrial(health, balancer, { request, picked: home, nowMs }) !== undefined);
+        health.trials.pick(balancer, { request, picked: home, nowMs }) !== undefined);
     return isRecalled || this.routing?.keepsSessionEndpoint(home, nowMs) === false
       ? undefined
       : home;
@@ -527,7 +525,7 @@ export class Selection<Request extends OutboundRequest> {
     this.groups ??= this.#newSearch(nowMs);
     if (this.#home !== undefined) return service;
     const balancer = service.choiceOf(this.subset);
-    if (failures.tried.length === 0 && pickTrial(service.health, balancer, { request, nowMs }))
+    if (failures.tried.length === 0 && service.health.trials.pick(balancer, { request, nowMs }))
       return service;
     const standby = this.groups.choose(nowMs);
     if (standby === undefined) return service.standby?.isAwaited ? undefined : service;

@@ -81,7 +81,7 @@ export class StandbyGroups<Service extends BalancedService> {
     this.used.add(at);
     for (const one of [this.local, ...this.groups.map(({ service }) => service)]) {
       if (one === at) return;
-      one.health.trials.schedule.countRequest();
+      one.health.trials.requests += 1;
     }
   }
 }

@@ -1,17 +1,12 @@
+import { MOMENT_MS } from "../../balancing/core/ejection-time.ts";
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import { OUTLIER_FAILURE_STREAK } from "../../balancing/core/outlier-evidence.ts";
 import { isBehindAgent } from "../../shared/core/agent-labels.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { closeReasonOf, type MeteredConnection } from "../../telemetry/core/connection-meter.ts";
 import type { AttemptEndReason } from "../core/outcome.ts";
-import { type AttemptResult, PLAIN_RESULT_OF } from "../health/core/attempt-result.ts";
-import { MOMENT_MS } from "../health/core/failure-run.ts";
-
-/** Events within this time are one: a client that leaves has not waited, and requests that end may belong to one client. */
-const INSTANT_MS = 100;
-
-/** An overloaded process with a low CPU limit can be silent for this long. */
-const MAX_PAUSE_MS = 2_000;
+import { type AttemptResult, INSTANT_MS, PLAIN_RESULT_OF } from "../health/core/attempt-result.ts";
+import { HICCUP_MS } from "../health/core/tally.ts";
 
 /** Timers may fire this much too early. */
 export const TIMER_JITTER_MS = 5;
@@ -104,7 +99,7 @@ export function verdictOnFailure(
   const { shedAtMs, succeededAtMs, endpoint } = load;
   // A recent success also counts, because an overloaded agent may stall briefly before it starts to shed requests.
   const workedAtMs = isBehindAgent(endpoint) ? Math.max(shedAtMs, succeededAtMs) : shedAtMs;
-  if (succeededAtMs > beganAtMs || nowMs - workedAtMs < MAX_PAUSE_MS) return "slow";
+  if (succeededAtMs > beganAtMs || nowMs - workedAtMs < HICCUP_MS) return "slow";
   return hasResponse ? "error" : "silence";
 }
 
@@ -114,7 +109,7 @@ function foundNoRoom(
   { quickConnectMs, settings }: ConnectTimeouts,
 ): boolean {
   const hasResponded = respondedAtMs > beganAtMs;
-  const isAlive = hasResponded || nowMs - respondedAtMs < MAX_PAUSE_MS;
+  const isAlive = hasResponded || nowMs - respondedAtMs < HICCUP_MS;
   if (end !== "connect-failed") return end === "pool-full" && isAlive;
   const waitedMs = nowMs - beganAtMs + TIMER_JITTER_MS;
   // A fast connect failure is not overload: a stopping endpoint refuses connections while finishing its requests.

@@ -1,10 +1,12 @@
 import { LONGEST_EJECTION_MS } from "../../balancing/core/ejection-time.ts";
+import { needsTrial } from "../../balancing/core/endpoint-health.ts";
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { AvoidanceReason } from "../../balancing/core/reason.ts";
 import { FAILBACK_REASON } from "../../balancing/core/unwanted-connections.ts";
 import type { LabelSubset } from "../../routing/core/label-subset.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
+import type { Detour } from "../health/core/detour.ts";
 import type { ServiceHealth } from "../health/core/service-health.ts";
-import { isEjectedForRequests } from "../health/core/trials.ts";
 import type { BackupMoves } from "./backup-moves.ts";
 import type { EndpointBalancer } from "./endpoint-choice.ts";
 import type { ServiceSettings } from "./service-settings.ts";
@@ -74,6 +76,17 @@ export class Diversions {
     return this.#latest?.isFallback === true;
   }
 
+  /** Explains why a primary that is not ejected does not get all of its requests. */
+  objectionTo(load: EndpointLoad, nowMs: number): AvoidanceReason | undefined {
+    const { detour, primaries, candidates } = this.#service.choiceOf(this.#latest?.subset);
+    if (detour === undefined || load.ejection || !primaries.includes(load)) return undefined;
+    if (detour.movesAll) return { by: "moved", why: describe(detour) };
+    if (detour.isActive)
+      return { by: "operations", why: `${detour.why}, so such requests go to a backup` };
+    const own = candidates.length > 1 ? detour.against(load, nowMs) : undefined;
+    return own && { by: "operations", why: `${own.why}, so such requests prefer other primaries` };
+  }
+
   /** Records a request that goes to a backup or a fallback. A single request's retry is no move. */
   began(diversion: Diversion, nowMs: number): void {
     const { subset, to, unconnected } = diversion;
@@ -134,7 +147,9 @@ export class Diversions {
     if (isBack(choice)) {
       if (choice.detour?.isProven) {
         // A backup that fails some of the requests too must not cause a report of each change.
-        const isOpen = choice.detour.hasServed && nowMs - this.#latestAtMs < LONGEST_EJECTION_MS;
+        const isOpen =
+          choice.detour.failing.some(({ atBackup }) => !atBackup.isRejecting(true)) &&
+          nowMs - this.#latestAtMs < LONGEST_EJECTION_MS;
         return isOpen ? undefined : "the backup does not serve the failing operations either";
       }
       const isConnected =
@@ -153,11 +168,11 @@ export class Diversions {
   #provokesTrial({ ejected }: EndpointBalancer, nowMs: number): boolean {
     if (nowMs - this.#provokedAtMs < RECONNECT_MS) return false;
     const isUntried = ejected.some(
-      (load) => isEjectedForRequests(load) && nowMs - load.health.triedAtMs >= LONGEST_EJECTION_MS,
+      (load) => needsTrial(load.health) && nowMs - load.health.triedAtMs >= LONGEST_EJECTION_MS,
     );
     if (!isUntried) return false;
     this.#provokedAtMs = nowMs;
-    this.#service.health.trials.schedule.waiveWait();
+    this.#service.health.trials.waiveWait();
     return true;
   }
 }
@@ -171,6 +186,10 @@ function isOutdated({ route, subset, isFallback }: Diversion): boolean {
   return (isFallback || subset !== undefined) && route?.called.rules !== route?.rules;
 }
 
+function describe({ why, movesAll }: Detour): string {
+  return movesAll ? `${why}; the backup serves a write, so all requests follow` : why;
+}
+
 function evidenceAgainst(
   { primaries, ejected, detour }: EndpointBalancer,
   unconnected: ReadonlySet<EndpointLoad>,
@@ -182,7 +201,8 @@ function evidenceAgainst(
     if (load.ejection !== undefined) return `${id}: ${load.ejection.why}`;
     return unconnected.has(load) ? `${id}: a gRPC channel cannot connect to it` : [];
   });
-  if (detour?.isActive && flaws.length < primaries.length) flaws.unshift(detour.why);
+  if (detour?.isActive && flaws.length < primaries.length)
+    flaws.unshift(`at the primaries, ${describe(detour)}`);
   const more = flaws.length > MAX_NAMED ? `; and ${flaws.length - MAX_NAMED} more` : "";
   return flaws.slice(0, MAX_NAMED).join("; ") + more || "no primary is available";
 }

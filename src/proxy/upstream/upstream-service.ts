@@ -21,10 +21,10 @@ import { RetryBudget } from "../core/retry-budget.ts";
 import type { AttemptLimits } from "../exchange.ts";
 import type { ExternalAccess } from "../external/external-access.ts";
 import { type AttemptResult, MEANING_OF, PLAIN_RESULT_OF } from "../health/core/attempt-result.ts";
-import { PATIENCE_MS } from "../health/core/failure-run.ts";
 import { ANY_REQUEST, type OutboundRequest } from "../health/core/request-kind.ts";
 import { ANY_ATTEMPT, type JudgedAttempt, ServiceHealth } from "../health/core/service-health.ts";
 import { StalledRequests } from "../health/core/stalled-requests.ts";
+import { PATIENCE_MS } from "../health/core/tally.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
 import type { StandbyGroups } from "../selection/standby-groups.ts";
 import { ServiceStats } from "../telemetry/service-stats.ts";
@@ -34,7 +34,6 @@ import { BackupMoves } from "./backup-moves.ts";
 import { DeferredChanges, MIN_STILL_SERVING } from "./deferred-changes.ts";
 import { Diversions } from "./diversions.ts";
 import { EndpointBalancer } from "./endpoint-choice.ts";
-import { pickTrial } from "./pick-trial.ts";
 import {
   isBalancedAlike,
   patientLimits,
@@ -226,7 +225,6 @@ export class UpstreamService {
     }
     for (const load of former.values()) this.#retireIfGone(load);
     this.selectAgain();
-    this.health.endPointlessEjections();
   }
 
   /** Applies a delta. In a large service, its cost does not depend on the other endpoints; see `DeferredChanges`. */
@@ -246,10 +244,7 @@ export class UpstreamService {
       changes.some(({ current }) => current && !this.allows(current));
     if (changes.length > 0 && !isUrgent && deferred.areToleratedBy(this.#whole))
       this.#deferred = deferred;
-    else {
-      this.selectAgain();
-      this.health.endPointlessEjections();
-    }
+    else this.selectAgain();
   }
 
   /**
@@ -379,7 +374,7 @@ export class UpstreamService {
     const load = choice.pick(nowMs, random, key, tried);
     if (choice.ejected.length === 0 || load === undefined || tried.length > 0) return load;
     const owner = this.isHashing ? choice.ownerOf(key, random) : undefined;
-    return pickTrial(this.health, choice, { request, picked: load, owner, nowMs }) ?? load;
+    return this.health.trials.pick(choice, { request, picked: load, owner, nowMs }) ?? load;
   }
 
   /**
@@ -420,10 +415,11 @@ export class UpstreamService {
     findings: AttemptFindings,
   ): void {
     const { request } = findings;
-    const { score, ofInstance: cause } = MEANING_OF[result];
+    const { score, cause, ejects } = MEANING_OF[result];
     const isAnswer = result === "worked" || result === "rejected";
     const isEvidence =
       cause !== undefined &&
+      ejects === true &&
       !findings.isKnownToFail &&
       !this.health.predatesReturn(load, startedAtMs);
     if (isAnswer) load.responded(nowMs);

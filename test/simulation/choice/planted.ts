@@ -26,13 +26,13 @@ export const PLANTED_CHOICE_FAULTS: Readonly<Record<string, ChoiceFault>> = {
   "burst-moves": {
     violation: "harmed",
     suits: (scenario) => hasBackup(scenario) && !isFailure(scenario.condition),
-    plant: () => patchMember(FailureRun.prototype, "isLasting", () => true),
+    plant: () => patchMember(FailureRun.prototype, "isProven", () => true),
   },
   /** No failure justifies a backup. */
   "never-moves": {
     violation: "missed",
     suits: needsBackup,
-    plant: () => patchMember(FailureRun.prototype, "isLasting", () => false),
+    plant: () => patchMember(FailureRun.prototype, "isProven", () => false),
   },
   /** An operation stays at the primaries while they serve any other one. */
   "never-detours": {

@@ -1,10 +1,9 @@
+import { needsTrial } from "../../../src/balancing/core/endpoint-health.ts";
 import { BackupRecord } from "../../../src/proxy/health/core/backup-record.ts";
 import { Evidence } from "../../../src/proxy/health/core/evidence.ts";
 import { FailureRun } from "../../../src/proxy/health/core/failure-run.ts";
 import { ServiceHealth } from "../../../src/proxy/health/core/service-health.ts";
-import { TrialSchedule } from "../../../src/proxy/health/core/trial-schedule.ts";
-import { isEjectedForRequests } from "../../../src/proxy/health/core/trials.ts";
-import { RequestRouting } from "../../../src/proxy/request/request-routing.ts";
+import { Trials } from "../../../src/proxy/health/core/trials.ts";
 import { Attempt } from "../../../src/proxy/selection/attempt.ts";
 import { Selection } from "../../../src/proxy/selection/selection.ts";
 import { type PlantedFault, patchMember } from "../breaks.ts";
@@ -85,20 +84,6 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
     violation: "harmed",
     plant: plantUnwatchedTrials,
   },
-  "sessions leave a hung primary although its last success was a rare operation": {
-    scenario: {
-      balancing: "round_robin?session=cookie:home",
-      writeShare: 0.1,
-      customers: 3,
-      readOnlyStatus: 500,
-      gapMs: 1_000,
-      fromMs: 12_000,
-      untilMs: 35_000,
-      endMs: 85_000,
-    },
-    violation: "missed",
-    plant: plantForgottenOperation,
-  },
   "a session leaves an instance at which its only page has worked, although others were served since":
     {
       scenario: {
@@ -114,7 +99,7 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
         fromMs: 24_000,
       },
       violation: "missed",
-      plant: plantOperationsOfPriority,
+      plant: plantForgottenOperations,
     },
   "the sessions of all failed primaries move to a fallback subset": {
     scenario: {
@@ -133,17 +118,17 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
       endMs: 160_000,
     },
     violation: "missed",
-    plant: plantStayingSessions,
+    plant: () => patchMember(ServiceHealth.prototype, "endsSessions", () => false),
   },
   "writes that a backup rejects keep trying the primary": {
     scenario: { condition: "dead-machine", readOnlyStatus: 403, patienceMs: 30_000 },
     violation: "harmed",
-    plant: () => patchMember(TrialSchedule.prototype, "isRejected", () => false),
+    plant: () => patchMember(Trials.prototype, "isRejectedByBackup", () => false),
   },
   "a write that the backup rejects is retried at an unreachable primary": {
     scenario: { condition: "dead-machine", readOnlyStatus: 403, patienceMs: 30_000 },
     violation: "harmed",
-    plant: () => patchMember(TrialSchedule.prototype, "wasRejected", () => false),
+    plant: () => patchMember(BackupRecord.prototype, "isRejecting", () => false),
   },
   "requests return at once when a shared dependency is back": {
     scenario: {
@@ -166,7 +151,7 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
       condition: "database-hangs",
       side: "polls",
       gapMs: 100,
-      writeShare: 0.1,
+      writeShare: 0.5,
       patienceMs: 30_000,
       readOnlyStatus: 500,
       isEverywhere: true,
@@ -193,8 +178,7 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
       endMs: 12_000,
     },
     violation: "harmed",
-    plant: () =>
-      patchMember(Selection.prototype, "isTrial", ({ load }) => isEjectedForRequests(load)),
+    plant: () => patchMember(Selection.prototype, "isTrial", ({ load }) => needsTrial(load.health)),
   },
   "a trial without another place to go gets all of its time": {
     scenario: {
@@ -207,8 +191,7 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
       endMs: 45_000,
     },
     violation: "harmed",
-    plant: () =>
-      patchMember(Selection.prototype, "isTrial", ({ load }) => isEjectedForRequests(load)),
+    plant: () => patchMember(Selection.prototype, "isTrial", ({ load }) => needsTrial(load.health)),
   },
   "an instance that was unreachable gets requests again under the adaptive policy": {
     scenario: {
@@ -247,53 +230,35 @@ function plantGreetingsOfOneInstance(): () => void {
 }
 
 function plantUnwatchedTrials(): () => void {
-  const { prototype } = TrialSchedule;
-  const { isDue } = prototype;
-  return patchMember(prototype, "isDue", function (this: TrialSchedule, load, ...rest) {
-    return isDue.call(this, Object.create(load, { inFlight: { value: 0 } }), ...rest);
+  const { pick } = Trials.prototype;
+  return patchMember(Trials.prototype, "pick", function (this: Trials, balancer, query) {
+    const idle = balancer.ejected.map((load) => Object.create(load, { inFlight: { value: 0 } }));
+    const picked = pick.call(this, { ejected: idle, servingCount: balancer.servingCount }, query);
+    return balancer.ejected[idle.indexOf(picked)];
   });
 }
 
-function plantForgottenOperation(): () => void {
-  const { isBroad } = FailureRun.prototype;
-  return patchMember(FailureRun.prototype, "isBroad", function (this: FailureRun) {
-    return isBroad.call(this, undefined);
-  });
-}
-
-/** Credits each success to a copy of its endpoint, so that only the priority's latest operations are known to have worked. */
-function plantOperationsOfPriority(): () => void {
+/** Only the operation that has succeeded last is known to have worked. */
+function plantForgottenOperations(): () => void {
   const { answered } = Evidence.prototype;
-  return patchMember(Evidence.prototype, "answered", function (this: Evidence, load, ...rest) {
-    this.forget(load);
-    answered.call(this, Object.create(load), ...rest);
+  return patchMember(Evidence.prototype, "answered", function (this: Evidence, ...answer) {
+    for (const one of this.operations.all) one.workedAtMs = Number.NEGATIVE_INFINITY;
+    answered.apply(this, answer);
   });
-}
-
-/** Each primary keeps only its own evidence. Attempts still know of the fallback, but sessions do not. */
-function plantStayingSessions(): () => void {
-  const undos = [
-    patchMember(FailureRun.prototype, "includeAllOf", () => undefined),
-    patchMember(RequestRouting.prototype, "hasOtherBackend", () => false),
-    patchMember(Attempt.prototype, "hasOtherBackend", () => true),
-  ];
-  return () => {
-    for (const undo of undos) undo();
-  };
 }
 
 function plantUnnoticedRecovery(): () => void {
-  const { prototype } = TrialSchedule;
-  const { backupAnswered } = prototype;
-  return patchMember(prototype, "backupAnswered", function (this: TrialSchedule, ...answer) {
-    backupAnswered.apply(this, answer);
+  const { prototype } = BackupRecord;
+  const { answered } = prototype;
+  return patchMember(prototype, "answered", function (this: BackupRecord, ...answer) {
+    answered.apply(this, answer);
     return false;
   });
 }
 
 function plantHastyMove(): () => void {
-  const { isLasting } = FailureRun.prototype;
-  return patchMember(FailureRun.prototype, "isLasting", function (this: FailureRun, rate) {
-    return isLasting.call(this, rate) || (this.cause === "errors" && this.spanMs >= 2_000);
+  const { isProven } = FailureRun.prototype;
+  return patchMember(FailureRun.prototype, "isProven", function (this: FailureRun, rate) {
+    return isProven.call(this, rate) || (this.cause === "errors" && this.spanMs >= 2_000);
   });
 }

@@ -7,6 +7,7 @@ import {
   TEST_EPOCH,
 } from "../../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch, upstreamOf } from "../../../../test/support/client/watching.ts";
+import { aFailoverAgent, meshEndpoints } from "../../../../test/support/proxy/failover-agent.ts";
 import { explainPage } from "./explain-page.ts";
 import { requireKnownService } from "./known-service.ts";
 import { trafficPage } from "./traffic-page.ts";
@@ -51,6 +52,42 @@ test("the explain page reports that an endpoint is unused because the settings f
   ]);
   expect(endpoints[1]?.reason?.why).toContain("/run/engine.sock, which this agent may not use");
 });
+
+test.each([
+  {
+    method: "GET",
+    shares: [0, 1],
+    by: "operations",
+    why: /^GET .* so such requests go to a backup$/,
+  },
+  { method: "POST", shares: [1, 0], by: "moved", why: /^POST .* so all requests follow$/ },
+])(
+  "the explain page shows that a failing $method has moved",
+  async ({ method, shares, by, why }) => {
+    const { plane, publish, load, send, faults, clock } = aFailoverAgent();
+    const backups = meshEndpoints("backup", 1).map((one) => ({ ...one, priority: 1 }));
+    publish("orders", [...meshEndpoints("primary", 1), ...backups], {});
+    await load(1, { method });
+    for (let second = 0; second < 6; second++) {
+      faults.clear();
+      send({ path: "/health" });
+      faults.set("primary", "errors");
+      await load(1, { method });
+    }
+    const entry = requireKnownService(plane.table.entries(), NAME);
+    const { endpoints } = explainPage(
+      entry,
+      undefined,
+      startOrdersWatch().watch.state,
+      clock.nowMs(),
+    );
+    expect(endpoints.map(({ probability }) => probability)).toEqual(shares);
+    expect(endpoints[1]).toMatchObject({
+      ejection: null,
+      reason: { by, why: expect.stringMatching(why) },
+    });
+  },
+);
 
 test("the traffic page counts attempts per endpoint and per service", () => {
   const { table, clock } = startOrdersWatch();

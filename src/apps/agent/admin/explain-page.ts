@@ -28,7 +28,12 @@ export function explainPage(
   if (key === "") throw invalidArgument([{ field: "key", description: "is empty" }]);
   const { upstream } = entry;
   const { policy, locality, hashOn = "ip", session = null } = upstream.settings;
-  const objection = (endpoint: Endpoint) => objectionOf(endpoint, upstream);
+  const objection = (endpoint: Endpoint): AvoidanceReason | undefined => {
+    const load = upstream.loadOf(endpoint.id);
+    return (
+      objectionOf(endpoint, upstream) ?? (load && upstream.diversions.objectionTo(load, nowMs))
+    );
+  };
   const { endpoints, picks } = explainBalancing(
     { policy, locality, subset: upstream.subset, loads: upstream.loads, objection, nowMs },
     key,

@@ -1,16 +1,16 @@
 import type { FailureCause } from "../../../balancing/core/endpoint-health.ts";
 import type { AttemptOutcome } from "../../../shared/core/attempt-outcome.ts";
 
-/** How a request failed. The status 503 (`unavailable`) and `silence` may only mean overload, unlike an `error`. */
-export type OperationFailure = "error" | "unavailable" | "silence";
+/** Events within this time are one: a client that leaves has not waited, and requests that end may belong to one client. */
+export const INSTANT_MS = 100;
 
 interface Meaning {
   /** How the balancing policies score the attempt. */
   readonly score: AttemptOutcome;
-  /** Set if the attempt is evidence for ejecting its instance. */
-  readonly ofInstance?: FailureCause;
   /** Set if the attempt is evidence for moving its operation. */
-  readonly ofOperation?: OperationFailure;
+  readonly cause?: FailureCause;
+  /** Whether it is also evidence for ejecting its instance. */
+  readonly ejects?: true;
 }
 
 const MEANINGS = {
@@ -21,15 +21,16 @@ const MEANINGS = {
   busy: { score: "client_error" },
   /** The instance took no connection. `ReachabilityMonitor` decides what follows. */
   unreachable: { score: "failure" },
-  error: { score: "failure", ofInstance: "errors", ofOperation: "error" },
-  unavailable: { score: "failure", ofInstance: "errors", ofOperation: "unavailable" },
-  silence: { score: "failure", ofInstance: "silence", ofOperation: "silence" },
+  error: { score: "failure", cause: "errors", ejects: true },
+  /** The status 503. */
+  unavailable: { score: "failure", cause: "errors", ejects: true },
+  silence: { score: "failure", cause: "silence", ejects: true },
   /** The client left a silent instance, but may just be impatient. */
-  unanswered: { score: "cancelled", ofInstance: "silence", ofOperation: "silence" },
+  unanswered: { score: "cancelled", cause: "silence", ejects: true },
   /** The request missed its deadline while others succeeded. */
-  slow: { score: "failure", ofOperation: "silence" },
+  slow: { score: "failure", cause: "silence" },
   /** The client left without a response, which is no new evidence against the instance. */
-  abandoned: { score: "cancelled", ofOperation: "silence" },
+  abandoned: { score: "cancelled", cause: "silence" },
   /** The attempt did not test the application. */
   unknown: { score: "cancelled" },
 } satisfies Record<string, Meaning>;

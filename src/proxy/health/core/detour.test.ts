@@ -5,6 +5,7 @@ import { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import type { AttemptResult } from "./attempt-result.ts";
 import type { BackupResult } from "./backup-record.ts";
 import { Detour } from "./detour.ts";
+import { Operations } from "./operations.ts";
 import { ANY_REQUEST, clientOf } from "./request-kind.ts";
 
 const PRIMARY = new EndpointLoad(endpointNamed("primary"));
@@ -13,8 +14,10 @@ type Result = AttemptResult | "open";
 
 /** A caller that sends a request every 100 ms, and polls `GET /health` once a second. */
 function aCaller() {
-  const detour = new Detour();
+  const operations = new Operations();
+  const detour = new Detour(operations);
   const caller = {
+    operations,
     detour,
     nowMs: 0,
     primary: (_name: string): Result => "worked",
@@ -24,7 +27,8 @@ function aCaller() {
       const [method = "", path = ""] = name.split(" ");
       const request = { ...ANY_REQUEST, method, path, key: client };
       const { nowMs } = caller;
-      const { operation } = detour.operationOf(request);
+      const operation = operations.add(request).own;
+      detour.review(nowMs);
       if (detour.diverts(operation, method === "GET", nowMs)) {
         detour.backupAnswered(operation, caller.backup(name), nowMs);
         return "backup";
@@ -38,7 +42,7 @@ function aCaller() {
       };
       detour.began(attempt, operation);
       const tookMs = result === "worked" || result === "rejected" ? 5 : 50;
-      if (result !== "open") detour.ended(attempt, result, nowMs + tookMs);
+      if (result !== "open") detour.ended(attempt, operation, result, nowMs + tookMs);
       return "primary";
     },
     /** Sends the operations in turn. @returns how many of these requests went to the backup */
@@ -64,7 +68,7 @@ test.each(["error", "unavailable", "silence"] as const)(
     expect(caller.run(2, ["POST /orders"])).toBe(0);
     caller.run(8, ["POST /orders"]);
     expect(caller.run(20, ["POST /orders"])).toBeGreaterThanOrEqual(197);
-    expect(caller.detour.why).toMatch(/^POST \/orders .* at the primaries for \d/);
+    expect(caller.detour.why).toMatch(/^POST \/orders .* for \d/);
     caller.primary = () => "worked";
     caller.run(11, ["POST /orders"]);
     expect([caller.run(5, ["POST /orders"]), caller.detour.isActive]).toEqual([0, false]);
@@ -78,14 +82,13 @@ test("requests that stay open beside working ones move nothing, because they may
 });
 
 test("a stream that ends with an error after it has begun is no failure", () => {
-  const { detour } = aCaller();
-  detour.operationOf(ANY_REQUEST);
-  const { operation } = detour.operationOf(ANY_REQUEST);
+  const { detour, operations } = aCaller();
+  const operation = operations.add(ANY_REQUEST).own;
   const stream = { load: PRIMARY, client: 1, beganAtMs: 2_000, firstByteAtMs: 2_005 };
   detour.began(stream, operation);
   detour.review(4_000);
-  detour.ended(stream, "error", 12_000);
-  expect(operation.failures).toBe(0);
+  detour.ended(stream, operation, "error", 12_000);
+  expect(detour.of(operation)).toBeUndefined();
 });
 
 test.each([1, 2])(
@@ -177,7 +180,7 @@ test("a page or a client that has never worked moves nothing, but its reads are 
   expect(caller.run(20, ["POST /broken", "GET /broken"], "b")).toBe(0);
   expect(caller.run(20, ["POST /orders"], "b")).toBe(0);
   const repeats = (path: string): boolean => {
-    const { operation } = caller.detour.operationOf({ ...ANY_REQUEST, method: "GET", path });
+    const operation = caller.operations.find({ ...ANY_REQUEST, method: "GET", path });
     return caller.detour.repeats(operation, 1, caller.nowMs);
   };
   expect([repeats("/broken"), repeats("/orders")]).toEqual([true, false]);

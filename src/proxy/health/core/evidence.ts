@@ -1,176 +1,106 @@
+import type { BalancingConfig } from "../../../balancing/core/balancing.ts";
+import { MOMENT_MS } from "../../../balancing/core/ejection-time.ts";
 import type { FailureCause } from "../../../balancing/core/endpoint-health.ts";
 import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
-import { recentFailureRate } from "../../../balancing/core/outlier-evidence.ts";
-import { FailureRun, MOMENT_MS, PATIENCE_MS, SEVERAL_OPERATIONS } from "./failure-run.ts";
-import { type OutboundRequest, operationOfRequest, type RequestKind } from "./request-kind.ts";
-
-/** Naming an operation takes time, so successes are sampled at this interval. */
-const SAMPLE_MS = 250;
-
-/** Limits the open attempts that are watched per silent endpoint. */
-const MAX_WAITS = 16;
-
-/** How many slow operations are remembered, and for how long. */
-const SLOW = { maxCount: 32, forMs: 600_000 };
+import { MAX_EXAMINED, meanFailureRates } from "../../../balancing/core/outlier-evidence.ts";
+import { INSTANT_MS } from "./attempt-result.ts";
+import { FailureRun } from "./failure-run.ts";
+import { type Operation, Operations } from "./operations.ts";
+import { hashedClientOf, type OutboundRequest } from "./request-kind.ts";
 
 export interface OpenAttempt {
+  readonly request: OutboundRequest;
   /** Whether the endpoint has the complete request, and has not begun to respond. */
   readonly isAwaited: boolean;
 }
 
-interface Wait {
-  readonly attempt: OpenAttempt;
-  readonly kind: RequestKind;
-  readonly beganAtMs: number;
-}
+export type EvidenceSource = { readonly settings: BalancingConfig & { retryAttempts: number } };
 
-/** The instances of one priority. Their failures add up, so that they need not fail one after another. */
-class PriorityEvidence {
-  run: FailureRun | undefined;
-  servedOperation: string | undefined;
-  /** The different operation that succeeded before that one, which may be rare. */
-  servedEarlier: string | undefined;
-  sampledAtMs = Number.NEGATIVE_INFINITY;
-}
+type Wait = { attempt: OpenAttempt; operation: Operation; beganAtMs: number };
 
-/** Collects what one service's attempts show about its endpoints. `ServiceHealth` draws the conclusions. */
+/** Collects the failure runs of one service's endpoints. `ServiceHealth` draws the conclusions. */
 export class Evidence {
-  readonly #runs = new Map<EndpointLoad, FailureRun>();
+  readonly operations = new Operations();
+  readonly runs = new Map<EndpointLoad, FailureRun>();
+  /** The failures of each priority add up, so that its instances need not fail one after another. */
+  readonly sharedRuns = new Map<number, FailureRun>();
+  readonly service: EvidenceSource;
   readonly #waits = new Map<EndpointLoad, Wait[]>();
-  readonly #priorities: PriorityEvidence[] = [];
-  /** The latest sampled success of each endpoint, whose sessions may use other operations than those of its peers. */
-  readonly #served = new WeakMap<EndpointLoad, string>();
-  /** When each operation last succeeded after more than `PATIENCE_MS`. Waiting for such an operation is normal. */
-  readonly #slow = new Map<string, number>();
+  /** When a success of each priority was last sampled. Naming the operation of every request would take too long. */
+  readonly #sampledAtMs: number[] = [];
 
-  runOf(load: EndpointLoad): FailureRun | undefined {
-    return this.#runs.get(load);
+  constructor(service: EvidenceSource) {
+    this.service = service;
   }
 
-  sharedRunOf(load: EndpointLoad): FailureRun | undefined {
-    return this.#priorityOf(load).run;
+  /** Call before the failure affects the endpoint's success rate. @returns the endpoint's run and that of its priority */
+  failed(load: EndpointLoad, cause: FailureCause, beganAtMs: number, nowMs: number): FailureRun[] {
+    const { priority } = load.endpoint;
+    const sampledAtMs = this.#sampledAtMs[priority];
+    const usualRate = meanFailureRates([load], nowMs)?.measuredRate ?? 0;
+    const start = (): FailureRun => new FailureRun(nowMs, usualRate, sampledAtMs !== undefined);
+    const own = this.runs.get(load) ?? start();
+    const shared = this.sharedRuns.get(priority) ?? start();
+    this.runs.set(load, own);
+    this.sharedRuns.set(priority, shared);
+    const askedAtMs = Math.max(beganAtMs, load.answeredAtMs);
+    own.add(cause, askedAtMs, nowMs);
+    if (shared !== own) shared.add(cause, Math.max(askedAtMs, sampledAtMs ?? askedAtMs), nowMs);
+    return [own, shared];
   }
 
-  /** Returns the endpoints that have contributed to the shared run of this endpoint's priority. */
-  failingWith(load: EndpointLoad): EndpointLoad[] {
-    const sinceMs = this.sharedRunOf(load)?.beganAtMs ?? Number.POSITIVE_INFINITY;
-    return [...this.#runs].flatMap(([other, { failedAtMs }]) =>
-      other.endpoint.priority === load.endpoint.priority && failedAtMs >= sinceMs ? other : [],
-    );
+  /** Makes the endpoint's runs cover requests like this one. */
+  include(load: EndpointLoad, request: OutboundRequest): void {
+    const operation = this.operations.add(request).own;
+    const client = hashedClientOf(request, this.service.settings);
+    this.runs.get(load)?.include(operation, client);
+    this.sharedRuns.get(load.endpoint.priority)?.include(operation, client);
   }
 
-  /** Leaves out the endpoints that are silent themselves. Impatient and waiting clients do not affect their failure rates. */
-  *withoutSilent(loads: readonly EndpointLoad[], nowMs: number): Iterable<EndpointLoad> {
-    for (const load of loads) {
-      const run = this.runOf(load);
-      const isSilent =
-        run?.cause === "silence" &&
-        run.spanMs >= PATIENCE_MS / 2 &&
-        nowMs - run.failedAtMs < PATIENCE_MS;
-      if (!isSilent) yield load;
-    }
-  }
-
-  isBroad(load: EndpointLoad): boolean {
-    const { run, servedEarlier } = this.#priorityOf(load);
-    const served = [servedEarlier, this.#served.get(load)];
-    return [this.runOf(load), run].some((one) => served.some((name) => one?.isBroad(name)));
-  }
-
-  covers(load: EndpointLoad, kind: RequestKind): boolean {
-    return (
-      this.runOf(load)?.covers(kind) !== false || this.sharedRunOf(load)?.covers(kind) === true
-    );
-  }
-
-  include(load: EndpointLoad, kind: RequestKind): void {
-    this.runOf(load)?.include(kind);
-    this.sharedRunOf(load)?.include(kind);
-  }
-
-  /** Call before the failure affects the endpoint's success rate. */
-  failed(load: EndpointLoad, cause: FailureCause, beganAtMs: number, nowMs: number): FailureRun {
-    const priority = this.#priorityOf(load);
-    const start = (): FailureRun =>
-      new FailureRun(nowMs, priority.servedOperation, recentFailureRate(load, nowMs));
-    const run = this.#runs.get(load) ?? start();
-    this.#runs.set(load, run);
-    priority.run ??= start();
-    run.add(cause, beganAtMs, load.answeredAtMs, nowMs);
-    priority.run.add(cause, beganAtMs, Math.max(load.answeredAtMs, priority.sampledAtMs), nowMs);
-    return run;
-  }
-
-  /** Whether a response that began at this time is older than the endpoint's failures, as at the end of a stream. */
-  isOutdated(load: EndpointLoad, answeredAtMs: number): boolean {
-    return this.#runs.size > 0 && answeredAtMs < (this.#runs.get(load)?.beganAtMs ?? answeredAtMs);
+  covers(load: EndpointLoad, request: OutboundRequest): boolean {
+    const client = hashedClientOf(request, this.service.settings);
+    return this.runs.get(load)?.covers(this.operations.find(request), client) !== false;
   }
 
   answered(load: EndpointLoad, request: OutboundRequest, beganAtMs: number, atMs: number): void {
-    const priority = this.#priorityOf(load);
-    priority.run = undefined;
-    if (this.#runs.size + this.#waits.size > 0) this.forget(load);
-    if (atMs - beganAtMs >= PATIENCE_MS) this.#noteSlow(operationOfRequest(request), atMs);
-    else if (atMs - priority.sampledAtMs >= SAMPLE_MS) {
-      priority.sampledAtMs = atMs;
-      const operation = operationOfRequest(request);
-      if (operation !== priority.servedOperation) priority.servedEarlier = priority.servedOperation;
-      priority.servedOperation = operation;
-      this.#served.set(load, operation);
-    }
+    const { priority } = load.endpoint;
+    if (this.sharedRuns.size > 0) this.sharedRuns.delete(priority);
+    if (this.runs.size + this.#waits.size > 0) this.forget(load);
+    const tookMs = atMs - beganAtMs;
+    const sampledAtMs = this.#sampledAtMs[priority] ?? Number.NEGATIVE_INFINITY;
+    if (tookMs < MOMENT_MS && atMs - sampledAtMs < INSTANT_MS) return;
+    this.#sampledAtMs[priority] = Math.max(sampledAtMs, atMs);
+    for (const one of Object.values(this.operations.add(request))) one.worked(tookMs, atMs);
   }
 
   /**
    * Watches an attempt that begins while its endpoint is silent, because patient callers produce no timeout for a long time.
-   * @returns whether earlier attempts have become overdue, and now count as silence
+   * @returns whether earlier attempts are overdue, and now count as silence
    */
-  watch(load: EndpointLoad, attempt: OpenAttempt, kind: RequestKind, nowMs: number): boolean {
-    const isNew = ({ beganAtMs }: Wait): boolean => nowMs - beganAtMs < MOMENT_MS;
+  watch(load: EndpointLoad, attempt: OpenAttempt, nowMs: number): boolean {
     const waits = this.#waits.get(load) ?? [];
-    const old = waits.filter((one) => !isNew(one) && one.attempt.isAwaited);
-    const operations = new Set(old.map((one) => one.kind.operation));
-    const { servedOperation } = this.#priorityOf(load);
-    const areOverdue =
-      servedOperation !== undefined &&
-      (operations.has(servedOperation) || operations.size >= SEVERAL_OPERATIONS);
-    for (const one of areOverdue ? old : []) {
+    if (nowMs - (waits.at(-1)?.beganAtMs ?? 0) < INSTANT_MS) return false;
+    const isNew = (wait: Wait): boolean => nowMs - wait.beganAtMs < MOMENT_MS;
+    const open = waits.filter((one) => isNew(one) || one.attempt.isAwaited);
+    const overdue = open.filter(
+      (one) => !isNew(one) && one.operation.isOverdue(nowMs - one.beganAtMs),
+    );
+    const kept = open.filter((one) => !overdue.includes(one));
+    // An operation that has never responded may be a long poll.
+    const operation = this.operations.add(attempt.request).found;
+    if (Number.isFinite(operation.workedAtMs)) kept.push({ attempt, operation, beganAtMs: nowMs });
+    this.#waits.set(load, kept.slice(0, MAX_EXAMINED));
+    for (const one of overdue) {
       // An attempt is watched only after a moment of silence, which counts too.
       this.failed(load, "silence", one.beganAtMs - MOMENT_MS, nowMs);
-      this.include(load, one.kind);
+      this.include(load, one.attempt.request);
     }
-    const recent = waits.filter(isNew).slice(0, MAX_WAITS / 2);
-    const isSlow = nowMs - (this.#slow.get(kind.operation) ?? -SLOW.forMs) < SLOW.forMs;
-    if (!isSlow && recent.every((one) => one.kind.operation !== kind.operation))
-      recent.push({ attempt, kind, beganAtMs: nowMs });
-    this.#waits.set(load, [...old, ...recent].slice(-MAX_WAITS));
-    return areOverdue;
+    return overdue.length > 0;
   }
 
+  /** Forgets an endpoint that responds, has left or has been repaired. Its failures then say nothing about its peers. */
   forget(load: EndpointLoad): void {
-    this.#runs.delete(load);
+    if (this.runs.delete(load)) this.sharedRuns.delete(load.endpoint.priority);
     this.#waits.delete(load);
-  }
-
-  /** Forgets an endpoint whose failures say nothing about the future, because it has left or has been repaired. */
-  dismiss(load: EndpointLoad): void {
-    if (this.#runs.has(load)) this.#priorityOf(load).run = undefined;
-    this.forget(load);
-  }
-
-  clear(): void {
-    for (const load of this.#runs.keys()) this.dismiss(load);
-    this.#waits.clear();
-  }
-
-  #noteSlow(operation: string, nowMs: number): void {
-    this.#slow.delete(operation);
-    this.#slow.set(operation, nowMs);
-    const [oldest = ""] = this.#slow.keys();
-    if (this.#slow.size > SLOW.maxCount) this.#slow.delete(oldest);
-  }
-
-  #priorityOf({ endpoint: { priority } }: EndpointLoad): PriorityEvidence {
-    this.#priorities[priority] ??= new PriorityEvidence();
-    return this.#priorities[priority];
   }
 }

@@ -1,5 +1,4 @@
 import type { BalancingConfig } from "../../../balancing/core/balancing.ts";
-import { operationOf } from "../../../routing/core/operation.ts";
 import type { TrafficKind } from "../../../routing/core/port-choice.ts";
 import { headerOrCookieValue, type RouteRequest } from "../../../routing/core/request-match.ts";
 import { withoutQuery } from "../../../routing/core/request-target.ts";
@@ -16,13 +15,6 @@ export interface OutboundRequest extends RouteRequest {
   readonly canReplay?: boolean;
 }
 
-/** The properties by which the failure of one page or one customer differs from the failure of an instance. */
-export interface RequestKind {
-  readonly operation: string;
-  readonly client: number;
-  readonly isWrite: boolean;
-}
-
 /** Stands for a request whose caller describes nothing. */
 export const ANY_REQUEST: OutboundRequest = {
   traffic: "http",
@@ -36,10 +28,6 @@ export const ANY_REQUEST: OutboundRequest = {
 const READS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
 
 const CLIENT_HEADERS = ["authorization", "x-forwarded-for"];
-
-export function operationOfRequest({ traffic, method, path }: OutboundRequest): string {
-  return operationOf(traffic, method, path);
-}
 
 export function isRead({ method }: OutboundRequest): boolean {
   return READS.has(method);
@@ -63,15 +51,11 @@ export function clientOf(request: OutboundRequest, session = "", hashKey = ""): 
   return hash32([request.clientAddress, request.key, hashKey, ...headers, ...cookies].join());
 }
 
-export function kindOf(
+/** Like `clientOf`, but keys that a hashing policy tells apart are different clients. */
+export function hashedClientOf(
   request: OutboundRequest,
   { hashOn = "ip", session }: BalancingConfig,
-): RequestKind {
-  const hashKey =
-    hashOn === "path" ? withoutQuery(request.path) : headerOrCookieValue(request, hashOn);
-  return {
-    operation: operationOfRequest(request),
-    client: clientOf(request, session, hashKey),
-    isWrite: !isRead(request),
-  };
+): number {
+  const key = hashOn === "path" ? withoutQuery(request.path) : headerOrCookieValue(request, hashOn);
+  return clientOf(request, session, key);
 }

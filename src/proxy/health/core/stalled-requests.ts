@@ -1,11 +1,12 @@
+import { MOMENT_MS } from "../../../balancing/core/ejection-time.ts";
 import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
-import { MOMENT_MS, PATIENCE_MS } from "./failure-run.ts";
+import { INSTANT_MS } from "./attempt-result.ts";
+import { PATIENCE_MS } from "./tally.ts";
+
+type Service = Record<"loads" | "retired", Iterable<EndpointLoad>> & { readonly openCount: number };
 
 /** With this share exempt, a hanging service uses at most two thirds of a process's capacity. */
 const MAX_EXEMPT_SHARE = 0.5;
-
-/** Summing over all endpoints is too expensive for every rejected request. */
-const REFRESH_MS = 100;
 
 /**
  * Keeps the requests at a hung endpoint from using up their service's share of the in-flight limit. The exemption grows with
@@ -16,15 +17,9 @@ export class StalledRequests {
   #countedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Returns how many of the service's open requests do not count towards its share. */
-  exemptCount(
-    service: {
-      readonly loads: Iterable<EndpointLoad>;
-      readonly retired: Iterable<EndpointLoad>;
-      readonly openCount: number;
-    },
-    nowMs: number,
-  ): number {
-    if (nowMs - this.#countedAtMs >= REFRESH_MS) {
+  exemptCount(service: Service, nowMs: number): number {
+    // Summing over all endpoints is too expensive for every rejected request.
+    if (nowMs - this.#countedAtMs >= INSTANT_MS) {
       this.#countedAtMs = nowMs;
       this.#count = 0;
       for (const load of [...service.loads, ...service.retired])
