@@ -1,19 +1,17 @@
 /** The state machine for one caller's opinion of one endpoint. `nextHealth` makes every transition. */
 import { FIRST_TRIAL_MS, LONGEST_EJECTION_MS, trialBackoffMs } from "./ejection-time.ts";
 
-/**
- * - `skipped`: equal instances take the endpoint's requests. Backups do not, because the evidence is weak.
- * - `failed`: the evidence is lasting or certain, so backups take the requests if no equal instance can.
- * - `unproven`: the endpoint's agent is reachable again, and the next request tests its application.
- * - `on-trial`: that request has begun. Further requests avoid the endpoint, in case the application hangs.
- */
-export type HealthState = "serving" | "skipped" | "failed" | "unproven" | "on-trial";
-
 /** An ejection for `connect` ends with a probe. The other causes need a trial request. */
 export type FailureCause = "errors" | "silence" | "connect";
 
 export interface EndpointHealth {
-  readonly state: HealthState;
+  /**
+   * - `skipped`: equal instances take the endpoint's requests. Backups do not, because the evidence is weak.
+   * - `failed`: the evidence is lasting or certain, so backups take the requests if no equal instance can.
+   * - `unproven`: the endpoint's agent is reachable again, and the next request tests its application.
+   * - `on-trial`: that request has begun. Further requests avoid the endpoint, in case the application hangs.
+   */
+  readonly state: "serving" | "skipped" | "failed" | "unproven" | "on-trial";
   readonly cause: FailureCause | undefined;
   /** Whether backups take the endpoint's share although equal instances remain, because those are overloaded. */
   readonly spills: boolean;

@@ -84,10 +84,11 @@ export class ReachabilityMonitor {
     history.consecutiveFailures += 1;
     this.#probeLater(suspect);
     this.#deps.onReachability?.(service);
-    // Unless an endpoint responds, probe them all, so that requests do not have to find each dead one on their way to a backup.
+    // If one timeout is final and no endpoint responds, probe them all, so that requests need not find each dead one.
     const { connectTimeoutMs } = service.settings;
     const responds = (one: EndpointLoad): boolean => nowMs - one.respondedAtMs < connectTimeoutMs;
-    if (!service.hasBackup || wasUnproven || service.usable.some(responds)) return;
+    if (!service.hasBackup || service.waitsForBusy || wasUnproven) return;
+    if (service.usable.some(responds)) return;
     for (const one of service.usable)
       this.suspected({ service, load: one, traffic }, connectTimeoutMs);
   }

@@ -54,6 +54,8 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   /** `judged`: the attempt is open, but its silence has been counted. `closed`: this process has closed its connection. */
   #phase: "open" | "judged" | "closed" | "ended" = "open";
   #isAnswered = false;
+  /** Whether the detour has counted the attempt's silence, when its client left. */
+  #wasSilent = false;
 
   /** Counts the attempt as in flight before it connects, so that concurrent picks see the load. One `end` must follow. */
   constructor(selection: Selection<Request>, choice: Choice, nowMs: number) {
@@ -176,6 +178,7 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
   /** Checks for a silent endpoint when the client closes, because a hanging instance may never end the attempt. */
   clientEnded(nowMs: number): void {
     const result = this.#classify("client-gone", 0, "cancelled", nowMs);
+    if (MEANING_OF[result].cause === "silence") this.#reportToDetour(result, nowMs);
     if (!MEANING_OF[result].ejects) return;
     this.#phase = "judged";
     this.service.judge(this.load, result, this.beganAtMs, nowMs, nowMs, this);
@@ -208,7 +211,7 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     if (end === "responded" && load.isUnreachable)
       this.#selection.context.ejections?.answered(this.#suspect(nowMs), beganAtMs);
     service.end(load, outcome, beganAtMs, nowMs, this);
-    this.#reportToDetour(nowMs);
+    this.#reportToDetour(this.result, nowMs);
     const isRefused = outcome === "client_error" && this.refusedBy !== undefined;
     if (isRefused) service.stats.refusedByMesh(load);
     const { routing, service: local } = this.#selection;
@@ -224,10 +227,13 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     this.#selection.setBack(this.load, this.#setbackOf(end), nowMs);
   }
 
-  #reportToDetour(nowMs: number): void {
+  #reportToDetour(result: AttemptResult, nowMs: number): void {
+    const isSilence = MEANING_OF[result].cause === "silence";
+    if (this.#detour === undefined || (isSilence && this.#wasSilent)) return;
+    this.#wasSilent = isSilence;
     // A wait says nothing about an operation unless the instance had the whole request.
-    const isUnasked = MEANING_OF[this.result].cause === "silence" && !this.#isAsked(this.request);
-    const hasEndedMove = this.#detour?.ended(this, isUnasked ? "unknown" : this.result, nowMs);
+    const isUnasked = isSilence && !this.#isAsked(this.request);
+    const hasEndedMove = this.#detour.ended(this, isUnasked ? "unknown" : result, nowMs);
     // The scores from the outage would keep requests away from all but the first primary that has recovered.
     if (hasEndedMove) this.service.healthChanged(this.choice.balancer.primaries);
   }
@@ -355,7 +361,7 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     const hasOther = (besides: readonly EndpointLoad[]): boolean =>
       this.#selection.hasBackup(nowMs, besides);
     const { detour } = this.#selection;
-    if (detour?.isDiverted) return void detour.backupAnswered(this.load, result, hasOther, nowMs);
+    if (detour?.isDiverted) detour.backupAnswered(this.load, result, hasOther, nowMs);
     // Requests that returned to the primaries would yield no evidence for moving on to the next group.
     if (result === "failed" && this.#selection.groups?.hasWorkingGroup(this.service, nowMs)) return;
     // Without evidence that the primaries have served the operation, such a status may be the right response.

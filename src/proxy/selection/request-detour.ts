@@ -3,7 +3,7 @@ import type { AttemptResult } from "../health/core/attempt-result.ts";
 import type { BackupResult } from "../health/core/backup-record.ts";
 import { Detour } from "../health/core/detour.ts";
 import type { WatchedAttempt } from "../health/core/operation-evidence.ts";
-import type { Operation, Operations } from "../health/core/operations.ts";
+import type { Operation } from "../health/core/operations.ts";
 import type { OutboundRequest } from "../health/core/request-kind.ts";
 import { SEVERAL } from "../health/core/tally.ts";
 import type { EndpointBalancer } from "../upstream/endpoint-choice.ts";
@@ -22,11 +22,11 @@ export class RequestDetour {
   /** Whether the request leaves a failing primary for another, without taking its session along. */
   #leavesAlone = false;
 
-  constructor(balancer: EndpointBalancer, operations: Operations, request: OutboundRequest) {
+  constructor(balancer: EndpointBalancer, request: OutboundRequest) {
     this.balancer = balancer;
-    balancer.detour ??= new Detour(operations);
+    balancer.detour ??= new Detour();
     this.#detour = balancer.detour;
-    ({ found: this.#operation, own: this.#own } = operations.add(request));
+    ({ found: this.#operation, own: this.#own } = this.#detour.operations.add(request));
   }
 
   /** Whether the request goes to another place than the backend's other requests. */
@@ -67,13 +67,15 @@ export class RequestDetour {
     if (evidence.takesTrial(false, nowMs)) return false;
     // A session follows only a write, and only once another primary has served it.
     this.#leavesAlone =
-      !operation.isWrite || operation.servedAtMs < (evidence.of(operation)?.sinceMs ?? 0);
+      !operation.isWrite || operation.workedAtMs < (evidence.of(operation)?.sinceMs ?? 0);
     return true;
   }
 
-  /** The backups that the request should leave for others. */
+  /** The backups that the request should leave for others. A request that follows a write goes where the write does. */
   get rejectingBackups(): EndpointLoad[] {
-    return [...this.#operation.atBackup.rejecting];
+    const detour = this.#detour;
+    const writes = detour.movesAll ? detour.failing.filter(({ isWrite }) => isWrite) : [];
+    return [this.#operation, ...writes].flatMap(({ atBackup }) => [...atBackup.rejecting]);
   }
 
   diverts(isRepeatable: boolean, nowMs: number): boolean {
@@ -107,7 +109,7 @@ export class RequestDetour {
     const wasProven = this.#detour.isProven;
     this.#detour.ended(attempt, this.#operation, result, nowMs);
     if (result === "worked" && this.#own !== this.#operation)
-      this.#own.served(attempt, (attempt.firstByteAtMs ?? nowMs) - attempt.beganAtMs, nowMs);
+      this.#own.worked((attempt.firstByteAtMs ?? nowMs) - attempt.beganAtMs, nowMs, attempt);
     return wasProven && !this.#detour.isProven;
   }
 

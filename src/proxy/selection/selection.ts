@@ -186,7 +186,7 @@ export class Selection<Request extends OutboundRequest> {
     if (!balancer.hasBackups && !service.standby && !this.routing?.hasFallback) return;
     // The other backends of a split would get the requests, which would flood a canary, or hide its errors.
     if (this.routing?.isSplit) return;
-    const detour = new RequestDetour(balancer, service.health.operations, request);
+    const detour = new RequestDetour(balancer, request);
     this.detour = detour;
     if (!detour.isDue(nowMs) || !this.hasBackup(nowMs)) return;
     if (detour.diverts(this.retryAttempts > 0 && isRepeatable(request), nowMs)) this.divert(nowMs);
@@ -484,7 +484,9 @@ export class Selection<Request extends OutboundRequest> {
     if (latest === undefined || failures.spent.length > 0 || failures.firstFailed) return undefined;
     if (!service.waitsForBusy || balancer.isAtPrimaries || !balancer.ejected.includes(latest))
       return undefined;
-    return service.health.operations.find(this.request).atBackup.isRejecting() ? latest : undefined;
+    return service.health.evidence.operations.find(this.request).atBackup.isRejecting()
+      ? latest
+      : undefined;
   }
 
   #findHome(nowMs: number): EndpointLoad | undefined {

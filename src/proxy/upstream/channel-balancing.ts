@@ -28,8 +28,8 @@ export interface ChannelEndpoint {
   readonly isWanted: boolean;
   /** Whether the endpoint is draining or removed. A call that picked it but has not started should pick again. */
   readonly isLeaving: boolean;
-  /** Whether the endpoint has been unreachable, so that a new connection must not wait for the backoff of an old one. */
-  readonly hasReturned: boolean;
+  /** How often the endpoint has become reachable again. A new connection must not wait for the backoff of an older one. */
+  readonly returnCount: number;
   /** Whether the reported connection has failed or is overdue, so that calls should prefer other endpoints. */
   readonly isDown: boolean;
   /** Whether even calls that have no other endpoint should not wait for the connection. */

@@ -25,7 +25,7 @@ export class BalancedEndpoint implements ChannelEndpoint {
   readonly tls: AttemptTarget["tls"];
   readonly upstream: UpstreamService;
   isDown = false;
-  readonly #returnCount: number;
+  readonly returnCount: number;
   readonly #channel: Channel;
   #cancelTimeout: (() => void) | undefined;
   /** True once the process is no longer registered, or no longer at this address. */
@@ -39,7 +39,7 @@ export class BalancedEndpoint implements ChannelEndpoint {
     upstream: UpstreamService,
     channel: Channel,
   ) {
-    this.#returnCount = load.returnCount;
+    this.returnCount = load.returnCount;
     this.#channel = channel;
     this.load = load;
     this.address = address;
@@ -73,11 +73,7 @@ export class BalancedEndpoint implements ChannelEndpoint {
 
   /** Whether the client must connect again at once, because gRPC's own backoff would delay the end of a failover. */
   get isOutdated(): boolean {
-    return this.#returnCount !== this.load.returnCount;
-  }
-
-  get hasReturned(): boolean {
-    return this.#returnCount > 0;
+    return this.returnCount !== this.load.returnCount;
   }
 
   get isGivenUp(): boolean {
@@ -98,7 +94,7 @@ export class BalancedEndpoint implements ChannelEndpoint {
     this.#cancelTimeout?.();
     this.#cancelTimeout = undefined;
     this.isDown = state === "failed";
-    // Normally, the failure stays with this channel, because the channel's own credentials may be the cause.
+    // Unless connect timeouts are final, the failure stays with this channel, whose own credentials may be the cause.
     if (!this.isGivenUp || this.isOutdated) return;
     const suspect = { service: this.upstream, load: this.load, traffic: "grpc" } as const;
     this.#channel.ejections?.connectFailed(suspect, "a gRPC channel cannot connect to it");

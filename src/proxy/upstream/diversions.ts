@@ -76,13 +76,19 @@ export class Diversions {
     return this.#latest?.isFallback === true;
   }
 
-  /** Explains why a primary that is not ejected does not get all of its requests. */
+  /** Explains why an endpoint that is not ejected does not get all of its requests. */
   objectionTo(load: EndpointLoad, nowMs: number): AvoidanceReason | undefined {
     const { detour, primaries, candidates } = this.#service.choiceOf(this.#latest?.subset);
-    if (detour === undefined || load.ejection || !primaries.includes(load)) return undefined;
+    if (detour === undefined || load.ejection) return undefined;
+    const rejected = detour.failing.find(({ atBackup }) => atBackup.rejecting.has(load));
+    if (rejected?.isWrite && detour.movesAll)
+      return { by: "moved", why: `it rejects ${rejected.name}, so requests go to another backup` };
+    if (!primaries.includes(load)) return undefined;
     if (detour.movesAll) return { by: "moved", why: describe(detour) };
-    if (detour.isActive)
-      return { by: "operations", why: `${detour.why}, so such requests go to a backup` };
+    if (detour.isProven) {
+      const where = detour.isActive ? "; what the backup serves goes there" : "";
+      return { by: "operations", why: describe(detour) + where };
+    }
     const own = candidates.length > 1 ? detour.against(load, nowMs) : undefined;
     return own && { by: "operations", why: `${own.why}, so such requests prefer other primaries` };
   }
@@ -91,7 +97,8 @@ export class Diversions {
   began(diversion: Diversion, nowMs: number): void {
     const { subset, to, unconnected } = diversion;
     const choice = this.#service.choiceOf(subset);
-    const tier = choice.detour?.movesAll ? `all to ${diversion.tier}` : diversion.tier;
+    const follows = choice.hasUsablePrimary && choice.detour?.movesAll;
+    const tier = follows ? `all to ${diversion.tier}` : diversion.tier;
     if (isBack(choice) && unconnected.length === 0) return;
     if (!this.#reportedTiers.has(tier)) {
       this.#service.moves.left(to, evidenceAgainst(choice, new Set(unconnected)), nowMs);
@@ -186,8 +193,10 @@ function isOutdated({ route, subset, isFallback }: Diversion): boolean {
   return (isFallback || subset !== undefined) && route?.called.rules !== route?.rules;
 }
 
-function describe({ why, movesAll }: Detour): string {
-  return movesAll ? `${why}; the backup serves a write, so all requests follow` : why;
+function describe({ why, movesAll, failing }: Detour): string {
+  if (movesAll) return `${why}; the backup serves a write, so all requests follow`;
+  const rejected = failing.find(({ atBackup }) => atBackup.isRejecting());
+  return rejected === undefined ? why : `${why}; the backup does not serve ${rejected.name} either`;
 }
 
 function evidenceAgainst(

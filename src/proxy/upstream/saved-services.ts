@@ -9,7 +9,7 @@ export function toSavedService(
 ): SavedService | undefined {
   const { key, set, defaults, resources, resourcesPosition, upstream } = entry;
   const resume = set.resumeToken();
-  // A Route or a failover can serve the requests of a service that has no endpoints.
+  // Resources matter without endpoints too, because a Route or a failover can serve the requests.
   const isEmpty = upstream.endpointCount === 0 && !resources?.length;
   if (resume === undefined || isEmpty) return undefined;
   return {

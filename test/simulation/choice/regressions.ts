@@ -242,7 +242,7 @@ function plantUnwatchedTrials(): () => void {
 function plantForgottenOperations(): () => void {
   const { answered } = Evidence.prototype;
   return patchMember(Evidence.prototype, "answered", function (this: Evidence, ...answer) {
-    for (const one of this.operations.all) one.workedAtMs = Number.NEGATIVE_INFINITY;
+    for (const one of this.operations.all) one.successes = 0;
     answered.apply(this, answer);
   });
 }

@@ -133,7 +133,7 @@ test("requests move although their paths have names that never repeat", async ()
 });
 
 test.each([1, 2])(
-  "writes that one backup rejects go to another, of priority %d",
+  "writes that one backup rejects go to another, of priority %d, and reads follow them",
   async (secondBackup) => {
     const { lost, servers } = await play({
       scenario: { secondBackup },
@@ -142,6 +142,7 @@ test.each([1, 2])(
     });
     expect(lost("POST")).toBeLessThanOrEqual(14);
     expect(servers("POST", FAULT_AT_S)).toEqual(["second"]);
+    expect(servers("GET", 30)).toEqual(["second"]);
   },
 );
 
@@ -165,6 +166,11 @@ test("the log names the write that took all requests along", async () => {
     fails: (request, place) => isPrimary(place) && request.endsWith("items"),
   });
   expect(log).toMatch(/moved to a backup.*POST \/items.*all requests follow/);
+});
+
+test("the log reports a primary that fails every request once", async () => {
+  const { log } = await play({ requestsAt: shop, fails: (_, place) => isPrimary(place) });
+  expect(log.match(/moved to a backup/g)).toHaveLength(1);
 });
 
 test("the log does not claim a recovery if the backup fails the page too", async () => {

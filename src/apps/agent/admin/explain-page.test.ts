@@ -58,7 +58,7 @@ test.each([
     method: "GET",
     shares: [0, 1],
     by: "operations",
-    why: /^GET .* so such requests go to a backup$/,
+    why: /^GET .* what the backup serves goes there$/,
   },
   { method: "POST", shares: [1, 0], by: "moved", why: /^POST .* so all requests follow$/ },
 ])(

@@ -5,7 +5,6 @@ import { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import type { AttemptResult } from "./attempt-result.ts";
 import type { BackupResult } from "./backup-record.ts";
 import { Detour } from "./detour.ts";
-import { Operations } from "./operations.ts";
 import { ANY_REQUEST, clientOf } from "./request-kind.ts";
 
 const PRIMARY = new EndpointLoad(endpointNamed("primary"));
@@ -14,8 +13,8 @@ type Result = AttemptResult | "open";
 
 /** A caller that sends a request every 100 ms, and polls `GET /health` once a second. */
 function aCaller() {
-  const operations = new Operations();
-  const detour = new Detour(operations);
+  const detour = new Detour();
+  const { operations } = detour;
   const caller = {
     operations,
     detour,

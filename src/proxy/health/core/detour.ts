@@ -1,21 +1,21 @@
 import { MOMENT_MS } from "../../../balancing/core/ejection-time.ts";
 import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
-import { type AttemptResult, MEANING_OF } from "./attempt-result.ts";
+import { type AttemptResult, INSTANT_MS, MEANING_OF } from "./attempt-result.ts";
 import type { BackupResult } from "./backup-record.ts";
 import { OperationEvidence, type WatchedAttempt } from "./operation-evidence.ts";
-import type { Operation, Operations } from "./operations.ts";
+import { type Operation, Operations } from "./operations.ts";
 
 /** Moves the operations that a backend's primaries keep failing. Its other requests keep their policy and their sessions. */
 export class Detour extends OperationEvidence {
-  readonly #operations: Operations;
+  /** What the primaries have served. Another backend of the service has other instances, and so its own table. */
+  readonly operations = new Operations();
   readonly #ofPrimary = new WeakMap<EndpointLoad, OperationEvidence>();
   /** The open attempts of operations that have failed. */
   readonly #open = new Map<WatchedAttempt, Operation>();
-
-  constructor(operations: Operations) {
-    super();
-    this.#operations = operations;
-  }
+  #reviewAtMs = 0;
+  #failedAtMs = 0;
+  /** When the backup began to serve during this move. Unless the primaries fail since, a shared dependency may be back. */
+  #servedSinceMs = Number.POSITIVE_INFINITY;
 
   /** Whether failing operations go to the backup. */
   get isActive(): boolean {
@@ -24,8 +24,8 @@ export class Detour extends OperationEvidence {
 
   /** Whether the backup has taken over a write. All requests then follow, because the backup may hold its own data. */
   get movesAll(): boolean {
-    if (!this.isProven) return false;
-    const writes = this.#operations.all.filter(({ isWrite }) => isWrite);
+    if (!this.isProven || this.#failedAtMs < this.#servedSinceMs - MOMENT_MS) return false;
+    const writes = this.operations.all.filter(({ isWrite }) => isWrite);
     // If the primaries serve some of the requests, a single success at the backup may be luck.
     const hasMoved = (one: Operation): boolean =>
       this.isFailing(one) && one.atBackup.isServing(this.of(one)?.successes !== 0);
@@ -76,27 +76,32 @@ export class Detour extends OperationEvidence {
     const { cause } = MEANING_OF[result];
     if (this.#open.size > 0) this.#open.delete(attempt);
     if (result === "worked" || (cause !== undefined && nowMs - firstByteAtMs >= MOMENT_MS)) {
-      operation.served(attempt, firstByteAtMs - beganAtMs, nowMs);
+      operation.worked(firstByteAtMs - beganAtMs, nowMs, attempt);
       this.worked(operation, firstByteAtMs);
       this.#ofPrimary.get(load)?.worked(operation, firstByteAtMs);
       return;
     }
     // The attempt may have been a trial, and proves nothing.
     if (cause === undefined) return void (this.of(operation) && this.hastenTrial());
-    const isOverdue = beganAtMs > operation.servedAtMs && operation.isOverdue(nowMs - beganAtMs);
+    const isOverdue = beganAtMs > operation.workedAtMs && operation.isOverdue(nowMs - beganAtMs);
     if (cause === "silence" && !isOverdue) return;
     const own = this.#ofPrimary.get(load) ?? new OperationEvidence();
     this.#ofPrimary.set(load, own);
+    this.#failedAtMs = nowMs;
     for (const one of [this, own]) one.failed(operation, result, attempt, nowMs);
   }
 
   backupAnswered(operation: Operation, result: BackupResult, nowMs: number): void {
-    if (operation.atBackup.answered(result, this.of(operation)?.successes === 0, nowMs))
-      this.hastenTrial();
+    const isBack = operation.atBackup.answered(result, this.of(operation)?.successes === 0, nowMs);
+    if (result !== "served" || !(isBack || nowMs < this.#servedSinceMs)) return;
+    this.#servedSinceMs = nowMs;
+    if (nowMs - this.#failedAtMs > MOMENT_MS) this.hastenTrial();
   }
 
   /** Counts a stream as a success, because it may not end for hours. */
   override review(nowMs: number): void {
+    if (nowMs < this.#reviewAtMs) return;
+    this.#reviewAtMs = nowMs + INSTANT_MS;
     super.review(nowMs);
     for (const [attempt, operation] of this.#open) {
       if (nowMs - attempt.beganAtMs < MOMENT_MS) return;
@@ -107,6 +112,7 @@ export class Detour extends OperationEvidence {
 
   protected override recover(nowMs: number): void {
     super.recover(nowMs);
-    this.#operations.moveEnded();
+    this.#servedSinceMs = Number.POSITIVE_INFINITY;
+    this.operations.moveEnded();
   }
 }

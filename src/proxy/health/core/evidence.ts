@@ -7,6 +7,7 @@ import { INSTANT_MS } from "./attempt-result.ts";
 import { FailureRun } from "./failure-run.ts";
 import { type Operation, Operations } from "./operations.ts";
 import { hashedClientOf, type OutboundRequest } from "./request-kind.ts";
+import { SEVERAL } from "./tally.ts";
 
 export interface OpenAttempt {
   readonly request: OutboundRequest;
@@ -86,9 +87,9 @@ export class Evidence {
       (one) => !isNew(one) && one.operation.isOverdue(nowMs - one.beganAtMs),
     );
     const kept = open.filter((one) => !overdue.includes(one));
-    // An operation that has never responded may be a long poll.
+    // Unless an operation has responded several times, it may be a long poll.
     const operation = this.operations.add(attempt.request).found;
-    if (Number.isFinite(operation.workedAtMs)) kept.push({ attempt, operation, beganAtMs: nowMs });
+    if (operation.successes >= SEVERAL) kept.push({ attempt, operation, beganAtMs: nowMs });
     this.#waits.set(load, kept.slice(0, MAX_EXAMINED));
     for (const one of overdue) {
       // An attempt is watched only after a moment of silence, which counts too.

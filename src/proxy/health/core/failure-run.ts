@@ -1,3 +1,4 @@
+import type { FailureCause } from "../../../balancing/core/endpoint-health.ts";
 import { MAX_CHANCE } from "../../../balancing/core/outlier-evidence.ts";
 import type { Operation } from "./operations.ts";
 import { SEVERAL, Tally } from "./tally.ts";
@@ -14,6 +15,7 @@ export class FailureRun extends Tally {
   readonly #usualRate: number;
   readonly #operations = new Set<Operation>();
   #hasWrite = false;
+  #errors: [failures: number, sinceMs: number] = [0, 0];
 
   /** @param usualRate the share of requests that failed before the run */
   constructor(beganAtMs: number, usualRate: number, hasAnythingWorked: boolean) {
@@ -30,11 +32,19 @@ export class FailureRun extends Tally {
       : `it has not responded for ${seconds} s`;
   }
 
+  /** Errors and silence count apart, and an error ends a silence. */
+  override add(cause: FailureCause, askedAtMs: number, nowMs: number): void {
+    if (this.cause === "errors") this.#errors = [this.failures, this.sinceMs];
+    if (cause === "errors") [this.failures, this.sinceMs] = this.#errors;
+    else if (this.cause === "errors") [this.failures, this.sinceMs] = [0, askedAtMs];
+    super.add(cause, askedAtMs, nowMs);
+  }
+
   include(operation: Operation, client: number): void {
     if (this.#operations.size < SEVERAL) this.#operations.add(operation);
     this.addClient(client);
     this.#hasWrite ||= operation.isWrite;
-    this.isBroad ||= Number.isFinite(operation.workedAtMs) || this.#operations.size === SEVERAL;
+    this.isBroad ||= operation.successes > 0 || this.#operations.size === SEVERAL;
   }
 
   /** Whether the run is evidence that such a request would fail. */

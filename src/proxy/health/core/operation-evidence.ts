@@ -127,13 +127,14 @@ export class OperationEvidence {
 
   /** Sums up the operations that fail like this one, without the first failure of each, which may be a stray one. */
   #weigh({ cause }: Tally, nowMs: number): void {
-    const sum = new Tally();
+    const sum = Object.assign(new Tally(), { cause });
     this.#sum = sum;
     for (const { clients } of this.#tallies.values()) for (const one of clients) sum.addClient(one);
     const names: string[] = [];
     for (const [operation, tally] of this.#tallies) {
       if (tally.failures < 2 || tally.cause !== cause || !this.isFailing(operation)) continue;
-      sum.add(cause, tally.sinceMs, tally.sinceMs, tally.failures - 1);
+      sum.sinceMs = Math.min(sum.sinceMs, tally.sinceMs);
+      sum.failures += tally.failures - 1;
       sum.failedAtMs = Math.max(sum.failedAtMs, tally.failedAtMs);
       sum.successes += tally.successes;
       names[operation.isWrite ? "unshift" : "push"](operation.name);

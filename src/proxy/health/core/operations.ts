@@ -8,18 +8,17 @@ export const MAX_OPERATIONS = 64;
 /** How long a slow response excuses later waits. */
 const SLOW_MEMORY_MS = 600_000;
 
-/** What one caller knows about one operation of a service, apart from its failures. */
+/** What one caller knows about one operation, apart from its failures. */
 export class Operation {
   readonly name: string;
   readonly isWrite: boolean;
   readonly atBackup = new BackupRecord();
-  /** When any instance last served the operation, as far as the samples show. */
+  /** The sampled successes: their number, the latest one, and one of their clients. */
+  successes = 0;
   workedAtMs = Number.NEGATIVE_INFINITY;
+  servedClient: number | undefined;
   /** A failing operation gets few requests, and must outlast the others in the table. */
   keptUntilMs = Number.NEGATIVE_INFINITY;
-  /** When a primary that has a backup last served the operation, and one of the clients that it has served. */
-  servedAtMs = Number.NEGATIVE_INFINITY;
-  servedClient: number | undefined;
   #longestMs = 0;
   #longestAtMs = 0;
 
@@ -28,19 +27,15 @@ export class Operation {
     this.isWrite = isWrite;
   }
 
-  worked(tookMs: number, nowMs: number): void {
+  /** Identifying a client takes time, so one is sampled only once a second. */
+  worked(tookMs: number, nowMs: number, attempt?: { readonly client: number }): void {
+    if (Math.floor(nowMs / MOMENT_MS) > this.workedAtMs / MOMENT_MS)
+      this.servedClient = attempt?.client;
+    this.successes += 1;
     this.workedAtMs = nowMs;
     if (tookMs <= this.#longestMs && nowMs - this.#longestAtMs < SLOW_MEMORY_MS) return;
     this.#longestMs = tookMs;
     this.#longestAtMs = nowMs;
-  }
-
-  /** Identifying a client takes time, so one is sampled only once a second. */
-  served(attempt: { readonly client: number }, tookMs: number, nowMs: number): void {
-    if (Math.floor(nowMs / MOMENT_MS) > this.servedAtMs / MOMENT_MS)
-      this.servedClient = attempt.client;
-    this.servedAtMs = nowMs;
-    this.worked(tookMs, nowMs);
   }
 
   /** Whether it is unusual to wait this long for a response. */
@@ -49,7 +44,7 @@ export class Operation {
   }
 }
 
-/** The operations of one service. Paths may contain names that never repeat, so all unknown reads count as one, as do writes. */
+/** A table of operations. Paths may contain names that never repeat, so all unknown reads count as one, as do writes. */
 export class Operations {
   readonly #newReads = new Operation("reads of new paths", false);
   readonly #newWrites = new Operation("writes to new paths", true);

@@ -1,8 +1,4 @@
-import {
-  FIRST_TRIAL_MS,
-  LONGEST_EJECTION_MS,
-  MOMENT_MS,
-} from "../../../balancing/core/ejection-time.ts";
+import { LONGEST_EJECTION_MS, MOMENT_MS } from "../../../balancing/core/ejection-time.ts";
 import {
   type FailureCause,
   type HealthEvent,
@@ -21,7 +17,6 @@ import { INSTANT_MS } from "./attempt-result.ts";
 import type { BackupResult } from "./backup-record.ts";
 import { Evidence, type EvidenceSource, type OpenAttempt } from "./evidence.ts";
 import type { FailureRun } from "./failure-run.ts";
-import type { Operations } from "./operations.ts";
 import { ANY_REQUEST, type OutboundRequest } from "./request-kind.ts";
 import { HICCUP_MS, PATIENCE_MS } from "./tally.ts";
 import { Trials } from "./trials.ts";
@@ -56,13 +51,12 @@ interface Service extends EvidenceSource {
 /** Turns a caller's observations of one service into health events. No other code changes an endpoint's health. */
 export class ServiceHealth {
   readonly trials: Trials;
-  readonly operations: Operations;
   /** The endpoints in any state but `serving`. */
   readonly doubted = new Set<EndpointLoad>();
   /** If `false`, only health checks decide where requests go. */
   isEnabled = true;
   readonly #service: Service;
-  readonly #evidence: Evidence;
+  readonly evidence: Evidence;
   /** The other endpoints' failure rate before the current ejections. A rise shows that the ejections overload them. */
   #formerRate: number | undefined;
   #strainedSinceMs = Number.POSITIVE_INFINITY;
@@ -72,15 +66,14 @@ export class ServiceHealth {
 
   constructor(service: Service) {
     this.#service = service;
-    this.#evidence = new Evidence(service);
-    this.operations = this.#evidence.operations;
-    this.trials = new Trials(this.#evidence);
+    this.evidence = new Evidence(service);
+    this.trials = new Trials(this.evidence);
   }
 
   setEnabled(isEnabled: boolean): void {
     this.isEnabled = isEnabled;
     if (isEnabled) return;
-    for (const load of this.#evidence.runs.keys()) this.#evidence.forget(load);
+    for (const load of this.evidence.runs.keys()) this.evidence.forget(load);
     this.#apply(this.doubted, { type: "pardoned" }, 0);
   }
 
@@ -90,7 +83,7 @@ export class ServiceHealth {
 
   /** Whether sticky sessions may leave the endpoint. Their state is then lost, so a broken page does not suffice. */
   endsSessions(load: EndpointLoad): boolean {
-    return load.health.state === "failed" && this.#evidence.runs.get(load)?.isBroad === true;
+    return load.health.state === "failed" && this.evidence.runs.get(load)?.isBroad === true;
   }
 
   /** Call before the attempt counts as in flight. */
@@ -101,17 +94,17 @@ export class ServiceHealth {
       this.#apply([load], { type: "trial-began" }, nowMs);
     if (load.inFlight === 0 || load.answeredAtMs >= load.askedAtMs) load.askedAtMs = nowMs;
     const isSilent = nowMs - load.askedAtMs >= MOMENT_MS && this.isJudged(load);
-    if (isSilent && this.#evidence.watch(load, attempt, nowMs)) this.judge(load, attempt, nowMs);
+    if (isSilent && this.evidence.watch(load, attempt, nowMs)) this.judge(load, attempt, nowMs);
   }
 
   /** Records a response that is no failure. @param atMs when the response began */
   answered(load: EndpointLoad, request: OutboundRequest, beganAtMs: number, atMs: number): void {
-    const { runs } = this.#evidence;
+    const { runs } = this.evidence;
     // The end of a stream says nothing about the failures after its first byte.
     if (runs.size > 0 && atMs < (runs.get(load)?.beganAtMs ?? atMs)) return;
     if (load.health !== SERVING && !this.#recovers(load, beganAtMs, atMs)) return;
     if (atMs > load.answeredAtMs) load.answeredAtMs = atMs;
-    this.#evidence.answered(load, request, beganAtMs, atMs);
+    this.evidence.answered(load, request, beganAtMs, atMs);
   }
 
   /** Whether an attempt began before the endpoint took connections again, so that its failure belongs to the past outage. */
@@ -128,13 +121,13 @@ export class ServiceHealth {
     nowMs: number,
   ): void {
     if (!this.isJudged(load)) return;
-    const runs = this.#evidence.failed(load, cause, beganAtMs, nowMs);
+    const runs = this.evidence.failed(load, cause, beganAtMs, nowMs);
     for (const run of cause === "silence" ? runs : []) {
       // A fixed pool of clients sends all of its requests at one moment, and then waits.
       run.failures = Math.max(run.failures, load.unanswered);
       run.longestWaitMs = Math.max(run.longestWaitMs, nowMs - beganAtMs);
     }
-    this.#evidence.include(load, request);
+    this.evidence.include(load, request);
     // An error response also proves that the application behind an agent runs.
     if (load.isUnproven && load.answeredAtMs >= beganAtMs)
       this.#apply([load], { type: "pardoned" }, nowMs);
@@ -142,7 +135,7 @@ export class ServiceHealth {
 
   /** Ejects the endpoint if the evidence suffices, and its requests have a better place to go. */
   judge(load: EndpointLoad, attempt: JudgedAttempt, nowMs: number): void {
-    const run = this.#evidence.runs.get(load);
+    const run = this.evidence.runs.get(load);
     if (run === undefined || load.health.state === "failed" || !this.isJudged(load)) return;
     this.#isTcp = attempt.request.traffic === "tcp";
     if (this.#failsPriority(load.endpoint.priority, attempt, nowMs)) return;
@@ -166,7 +159,7 @@ export class ServiceHealth {
 
   /** Records a connect timeout. At first, a dead machine looks like a busy server whose listen backlog is full. */
   connectTimedOut(load: EndpointLoad, why: string, beganAtMs: number, nowMs: number): void {
-    const runs = this.#evidence.failed(load, "connect", beganAtMs, nowMs);
+    const runs = this.evidence.failed(load, "connect", beganAtMs, nowMs);
     const lasting = runs.find((one) => one.isProven());
     if (lasting !== undefined) this.refused(load, `${why}, and ${lasting.why}`, nowMs);
     else if (load.health !== SERVING || this.#service.usable.some((one) => isPeer(one, load)))
@@ -180,24 +173,24 @@ export class ServiceHealth {
 
   /** Records the result of a request that a backup or another backend received in place of this service's primaries. */
   backupAnswered(request: OutboundRequest, result: BackupResult, nowMs: number): void {
-    if (this.operations.add(request).own.atBackup.answered(result, true, nowMs))
+    if (this.evidence.operations.add(request).own.atBackup.answered(result, true, nowMs))
       this.#apply(this.doubted, { type: "peer-recovered" }, nowMs);
   }
 
   /** Discards all observations of an endpoint that has left, or has passed its health check again. Selects nothing. */
   forget(load: EndpointLoad): void {
-    this.#evidence.forget(load);
+    this.evidence.forget(load);
     this.#transition(load, { type: "pardoned" }, 0);
   }
 
   /** Applies the passage of time. Cheap enough to call for every request. */
   review(nowMs: number): void {
-    if (nowMs < this.#reviewAtMs || this.doubted.size + this.#evidence.runs.size === 0) return;
+    if (nowMs < this.#reviewAtMs || this.doubted.size + this.evidence.runs.size === 0) return;
     this.#reviewAtMs = nowMs + INSTANT_MS;
-    for (const [load, run] of this.#evidence.runs) {
+    for (const [load, run] of this.evidence.runs) {
       if (!this.#hasReplied(load, run) && !isStreaming(load, nowMs)) continue;
       if (!needsTrial(load.health) || this.#recovers(load, nowMs, nowMs))
-        this.#evidence.forget(load);
+        this.evidence.forget(load);
     }
     const arePeersOverloaded = this.doubted.size > 0 && this.#arePeersOverloaded(nowMs);
     this.#apply(this.doubted, { type: "reviewed", arePeersOverloaded }, nowMs);
@@ -221,14 +214,14 @@ export class ServiceHealth {
 
   /** Impatient and waiting clients do not affect an endpoint's failure rate. */
   #isSilent(load: EndpointLoad, nowMs: number): boolean {
-    const run = this.#evidence.runs.get(load);
+    const run = this.evidence.runs.get(load);
     if (run?.cause !== "silence") return false;
-    return run.spanMs >= FIRST_TRIAL_MS && nowMs - run.failedAtMs < PATIENCE_MS;
+    return run.spanMs >= PATIENCE_MS / 2 && nowMs - run.failedAtMs < PATIENCE_MS;
   }
 
   /** Ejects the failing endpoints of a priority in which nothing has succeeded for a long time, if a backup works. */
   #failsPriority(priority: number, attempt: JudgedAttempt, nowMs: number): boolean {
-    const { runs, sharedRuns } = this.#evidence;
+    const { runs, sharedRuns } = this.evidence;
     const shared = sharedRuns.get(priority);
     if (shared?.isProven() !== true) return false;
     const backups = this.#service.usable.filter(({ endpoint }) => endpoint.priority > priority);
@@ -299,7 +292,7 @@ export class ServiceHealth {
       this.#strainedSinceMs = Number.POSITIVE_INFINITY;
       this.#overloadedAtMs = Number.NEGATIVE_INFINITY;
       this.trials.waiveWait();
-      this.operations.moveEnded();
+      this.evidence.operations.moveEnded();
     }
     return true;
   }

@@ -31,11 +31,11 @@ export class Tally {
   }
 
   /** @param askedAtMs when the request began. An error, unlike silence, begins only when it arrives. */
-  add(cause: FailureCause, askedAtMs: number, nowMs: number, count = 1): void {
-    this.failures += count;
+  add(cause: FailureCause, askedAtMs: number, nowMs: number): void {
+    this.failures += 1;
     this.cause = cause;
     this.sinceMs = Math.min(this.sinceMs, cause === "errors" ? nowMs : askedAtMs);
-    this.failedAtMs = Math.max(this.failedAtMs, nowMs);
+    this.failedAtMs = nowMs;
   }
 
   addClient(client: number): void {

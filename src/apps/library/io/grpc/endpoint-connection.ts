@@ -27,7 +27,8 @@ export class EndpointConnection extends experimental.LeafLoadBalancer {
     const place = address.kind === "unix" ? { path: address.value } : { host: address.value, port };
     const tls = endpoint.tls && new EndpointTlsConnector(endpoint, endpoint.tls, dialer, helper);
     const options =
-      tls?.options(ofChannel) ?? (endpoint.hasReturned ? withOwnConnection(ofChannel) : ofChannel);
+      tls?.options(ofChannel) ??
+      (endpoint.returnCount > 0 ? withOwnConnection(ofChannel, -endpoint.returnCount) : ofChannel);
     super({ addresses: [place] }, tls?.helper ?? helper, options, "");
     this.#endpoint = endpoint;
     this.#options = options;

@@ -10,9 +10,12 @@ const CONNECTION_OPTION = "weir.tls_connection";
 
 let connectionCount = 0;
 
-/** Returns options with which gRPC reuses neither an earlier connection nor its backoff. */
-export function withOwnConnection(options: ChannelOptions): ChannelOptions {
-  return { ...options, [CONNECTION_OPTION]: ++connectionCount };
+/** Returns options with which gRPC shares a connection and its backoff only for the same key. Default: a new key. */
+export function withOwnConnection(
+  options: ChannelOptions,
+  key = ++connectionCount,
+): ChannelOptions {
+  return { ...options, [CONNECTION_OPTION]: key };
 }
 
 /**

@@ -28,7 +28,7 @@ class Stage {
       address: { kind: "ip", value: "127.0.0.1" },
       port: 80,
       isWanted: true,
-      hasReturned: false,
+      returnCount: 0,
       isGivenUp: false,
       isDown: false,
       connectionIs: () => undefined,
