@@ -1,6 +1,6 @@
 import type { BusState } from "../shared/nats/bus.ts";
 import type { ClusterMember, ClusterSummary } from "./cluster-status.ts";
-import type { PullSelection } from "./core/messages.ts";
+import type { PullKind } from "./core/pull-scheduler.ts";
 
 /** The cluster as seen by one replica, used only for display and metrics. */
 export interface ClusterView
@@ -31,7 +31,7 @@ export interface OrphanCounts {
 export type ReplicaIdentity = ClusterSummary["identity"];
 
 /** The number of pulls from one peer since startup. */
-export interface PullCounts extends Readonly<Record<PullSelection["kind"], number>> {
+export interface PullCounts extends Readonly<Record<PullKind, number>> {
   /** The number of full comparisons that loaded the peer's state for the first time in one of its epochs. */
   readonly loadCount: number;
   /** The number of state comparisons after the initial load that found differing instances. */

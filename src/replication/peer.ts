@@ -1,7 +1,7 @@
 import type { Random } from "../shared/core/random.ts";
 import type { PullCounts } from "./cluster-view.ts";
-import type { ChangeBatch, PullSelection } from "./core/messages.ts";
-import { PullScheduler } from "./core/pull-scheduler.ts";
+import type { ChangeBatch, Heartbeat } from "./core/messages.ts";
+import { type PullKind, PullScheduler } from "./core/pull-scheduler.ts";
 import type { PullSlots } from "./core/pull-slots.ts";
 import { ReceivedChanges } from "./core/received-changes.ts";
 
@@ -16,6 +16,9 @@ const COMPARE_EVERY_MS = 60_000;
 /** The minimum pause between two comparisons with a peer, because each comparison reads all instances. */
 const COMPARE_AGAIN_MS = 5_000;
 
+/** After a reconnection, the peers' heartbeats arrive within this time, and show which changes their logs can supply. */
+const HEARD_WITHIN_MS = 2_000;
+
 export class PeerSyncState {
   readonly received: ReceivedChanges;
   readonly catchUp: PullScheduler;
@@ -27,7 +30,12 @@ export class PeerSyncState {
   mismatchCount = 0;
   loadCount = 0;
   repairCount = 0;
-  #wasBehind = false;
+  /** Whether the peer compares in two steps; `undefined` until its current run has sent a heartbeat. */
+  canNarrow: boolean | undefined;
+  /** Whether no comparison with the peer's current run has ended. */
+  isNew = true;
+  /** The epoch of the peer's latest message. */
+  #spokenEpoch = 0;
   #echo: { readonly epoch: number; readonly aheadMs: number } | undefined;
   #comparedAtMs = Number.NEGATIVE_INFINITY;
   #compareAtMs = Number.POSITIVE_INFINITY;
@@ -40,9 +48,10 @@ export class PeerSyncState {
     random: Random,
     slots: PullSlots,
     wake: (dueMs: number) => void,
+    ownEpoch: number,
   ) {
     this.received = new ReceivedChanges(replicaId);
-    this.catchUp = new PullScheduler(random, slots, wake);
+    this.catchUp = new PullScheduler(random, slots, wake, ownEpoch);
     this.heardAtMs = nowMs;
     this.#random = random;
   }
@@ -65,18 +74,31 @@ export class PeerSyncState {
     return this.received.isLoaded && this.received.lag === 0;
   }
 
+  /** Whether the peer's own log can supply all of its changes that are missing. Otherwise, only a load can. */
+  canFollowLog(nowMs: number): boolean {
+    if (!this.received.isLoaded) return false;
+    return this.received.lag === 0 || (this.isHeard(nowMs) && !this.catchUp.isFailing);
+  }
+
   /** Records a message from the peer. @returns whether the message belongs to the peer's latest epoch */
   spoke(epoch: number, seq: number, nowMs: number): boolean {
-    // Messages that the peer sent during a silence are lost, so pull them.
-    if (!this.isHeard(nowMs)) this.want("changes", nowMs);
-    // Compare all records: other replicas relay the peer's changes, but not the peer's guesses about our instances.
-    if (!this.isHeard(nowMs) && this.received.isLoaded) this.compare(nowMs);
+    const wasHeard = this.isHeard(nowMs);
     this.heardAtMs = nowMs;
     this.#hasSpoken = true;
-    const isNew = epoch > this.received.epoch;
-    if (isNew) this.catchUp.cancel();
-    if (isNew || !this.received.isLoaded) this.want("differences", nowMs);
+    if (epoch > this.#spokenEpoch) {
+      this.catchUp.cancel();
+      [this.#spokenEpoch, this.canNarrow, this.isNew] = [epoch, undefined, true];
+    } else if (!wasHeard) {
+      // Other replicas relay the peer's changes, but not the peer's guesses about our instances.
+      this.compare(nowMs);
+    }
     return this.received.recordReportedPosition(epoch, seq);
+  }
+
+  /** Schedules a comparison for what the logs do not repair, after they have had their turn. */
+  reconnected(nowMs: number): void {
+    this.#comparedAtMs = Math.max(this.#comparedAtMs, nowMs + HEARD_WITHIN_MS - COMPARE_AGAIN_MS);
+    this.compare(nowMs);
   }
 
   /** @returns the batches to apply now */
@@ -86,19 +108,19 @@ export class PeerSyncState {
     return ready;
   }
 
-  /** Handles a heartbeat. Changes that are missing at two consecutive heartbeats are considered lost, and are pulled. */
-  beat(nowMs: number, sentMs?: number): void {
+  /** Handles a heartbeat, which follows all changes that it reports, unless they were lost. */
+  beat({ sentMs, capabilities }: Heartbeat, nowMs: number): void {
     if (sentMs !== undefined) this.#echo = { epoch: this.received.epoch, aheadMs: sentMs - nowMs };
-    const isBehind = this.received.lag > 0;
-    if (isBehind && this.#wasBehind) this.want("changes", nowMs);
-    this.#wasBehind = isBehind;
+    this.canNarrow = capabilities.includes("narrow-repair");
+    if (this.received.lag > 0) this.want("changes", nowMs);
+    if (this.isNew && !this.catchUp.isUnderWay) this.want("differences", nowMs);
   }
 
   echoMs(nowMs: number): number | undefined {
     return this.#echo?.epoch === this.received.epoch ? nowMs + this.#echo.aheadMs : undefined;
   }
 
-  want(kind: PullSelection["kind"], dueMs: number): void {
+  want(kind: PullKind, dueMs: number): void {
     this.catchUp.schedulePull(kind, dueMs + GAP_WAIT_MS * (1 + this.#random()));
   }
 
@@ -108,6 +130,7 @@ export class PeerSyncState {
   }
 
   compared(nowMs: number): void {
+    this.isNew = false;
     this.#comparedAtMs = nowMs;
     this.#compareAtMs = nowMs + COMPARE_EVERY_MS * (0.5 + this.#random());
   }

@@ -11,21 +11,21 @@ import type { ClusterSubjects, SubjectKind } from "../shared/nats/core/subjects.
 import type { Clock } from "../shared/timing/clock.ts";
 import { repeatEvery } from "../shared/timing/repeat.ts";
 import { DEFAULT_BATCH_LIMITS } from "./core/change-log.ts";
-import { differencesFrom } from "./core/differences.ts";
+import { differencesFrom, missingFrom } from "./core/differences.ts";
 import { MESSAGE_OVERHEAD_BYTES } from "./core/entry-size.ts";
 import type { IncompatibleReplica } from "./core/incompatible-replicas.ts";
 import type {
   ChangeBatch,
   Heartbeat,
   MemberFlags,
-  PullSelection,
+  PullRequest,
   ReceivedPosition,
   ReplicaControlMessage,
   ReplicationMessage,
-  StateEntry,
 } from "./core/messages.ts";
-import { DEFAULT_CHUNK_BYTES, PullServer } from "./core/pull-server.ts";
+import { DEFAULT_CHUNK_BYTES, PullServer, type PullSource } from "./core/pull-server.ts";
 import { PullSlots } from "./core/pull-slots.ts";
+import { RecentChanges } from "./core/recent-changes.ts";
 import { IncomingStateMerger } from "./incoming-states.ts";
 import { LongAbsenceRecovery } from "./long-absence.ts";
 import { OwnChangePublisher } from "./own-changes.ts";
@@ -80,6 +80,7 @@ export class Replicator {
   readonly #server: PullServer;
   readonly #warnings = new RepeatedLogFilter();
   readonly #slots = new PullSlots();
+  readonly #recent = new RecentChanges();
   readonly #absence: LongAbsenceRecovery;
   readonly #ends: (() => void)[] = [];
   #wakesAtMs = Number.POSITIVE_INFINITY;
@@ -90,9 +91,10 @@ export class Replicator {
   constructor(options: ReplicatorOptions) {
     this.#options = options;
     const { origin, clock, registry } = options;
-    this.own = new OwnChangePublisher(origin, clock, registry, (batch) =>
-      this.#send("delta", batch),
-    );
+    this.own = new OwnChangePublisher(origin, clock, registry, (batch) => {
+      this.#recent.applied({ ...batch.origin, sequence: batch.seq }, batch.entries);
+      this.#send("delta", batch);
+    });
     this.#absence = new LongAbsenceRecovery(registry);
     this.incoming = new IncomingStateMerger(
       registry,
@@ -105,7 +107,10 @@ export class Replicator {
       absence: this.#absence,
       incoming: this.incoming,
       peerOf: (replicaId) => this.#peer(replicaId),
-      heardPeers: () => this.#heard(),
+      recent: this.#recent,
+      peers: this.peers,
+      positions: () => this.positions(),
+      maxBytes: () => this.#server.limits.maxBytes,
       apply: (batches) => this.#apply(batches),
     });
     const own = this.own;
@@ -113,7 +118,7 @@ export class Replicator {
       get origin() {
         return own.log.origin;
       },
-      entriesFor: (want) => this.#entriesFor(want),
+      select: (request) => this.#select(request),
       known: () => this.#listedPositions(),
     });
   }
@@ -239,7 +244,7 @@ export class Replicator {
     const nowMs = this.#options.clock.nowMs();
     if (peer === undefined) this.#discarded(subject, `${MAX_PEERS} replica ids are already known`);
     else if (!peer.spoke(epoch, message.seq, nowMs)) this.#discarded(subject, EARLIER_EPOCH);
-    else if (message.type === "heartbeat") peer.beat(nowMs, message.sentMs);
+    else if (message.type === "heartbeat") peer.beat(message, nowMs);
     else this.#apply(peer.batch(message, nowMs));
   }
 
@@ -247,7 +252,9 @@ export class Replicator {
   #apply(batches: readonly ChangeBatch[]): void {
     if (batches.length === 0) return;
     for (const { entries, origin, seq } of batches) {
-      if (this.#absence.isOpen) this.#absence.changed({ ...origin, sequence: seq }, entries);
+      const position = { ...origin, sequence: seq };
+      this.#recent.applied(position, entries);
+      this.#absence.changed(position, entries);
       for (const entry of entries) {
         const { isOutdated } = this.incoming.merge(entry, origin.replicaId);
         if (isOutdated && !this.#absence.isOpen) this.own.written(entry.service, entry.id);
@@ -259,6 +266,7 @@ export class Replicator {
   /** Retries delayed future-dated entries, and advances comparisons and recovery. Called each second. */
   #review(): void {
     this.incoming.retry();
+    this.#server.forgetIdle(this.#options.clock.nowMs());
     for (const peer of this.peers.values()) peer.review(this.#options.clock.nowMs());
     const { clusterClock, publish } = this.#options;
     const time = { nowMs: clusterClock.nowMs(), wallMs: clusterClock.wallMs() };
@@ -292,24 +300,27 @@ export class Replicator {
       if (message.payload.length > 0) this.#discarded(message.subject, "it cannot be decoded");
       return;
     }
-    const nowMs = clock.nowMs();
-    const chunk = this.#server.answer(request, nowMs);
-    message.reply(codec.encode(chunk));
-    // If the records differ, this replica may also lack some of the requester's records, so compare in return.
-    const isDifferent = request.want.kind === "differences" && chunk.entries.length > 0;
-    if (isDifferent) this.peers.get(request.requester)?.compare(nowMs);
+    message.reply(codec.encode(this.#server.answer(request, clock.nowMs())));
   }
 
-  #entriesFor(want: PullSelection): readonly StateEntry[] | undefined {
-    if (want.kind === "changes") return this.own.log.since(want.afterSeq);
-    const { registry, origin } = this.#options;
-    const entries = differencesFrom(registry, want.sums);
-    if (!this.#absence.isOpen) return entries;
-    return entries.filter(({ state: [newest] }) => {
+  #select({ want, requester }: PullRequest): ReturnType<PullSource["select"]> {
+    const { registry, origin, clock } = this.#options;
+    if (want.kind === "changes") {
+      const entries = this.own.log.since(want.afterSeq);
+      return entries && { entries };
+    }
+    const found =
+      want.kind === "differences"
+        ? differencesFrom(registry, want, this.#recent)
+        : { entries: missingFrom(registry, want), isDifferent: false };
+    if (found.isDifferent) this.peers.get(requester)?.compare(clock.nowMs());
+    if (!this.#absence.isOpen) return found;
+    const entries = found.entries.filter(({ state: [newest] }) => {
       return (
         newest?.attachment === undefined || newest.attachment.owner.replicaId === origin.replicaId
       );
     });
+    return { ...found, entries };
   }
 
   #peer(replicaId: string): PeerSyncState | undefined {
@@ -317,14 +328,20 @@ export class Replicator {
     const { clock, random, origin } = this.#options;
     const isFull = this.peers.size >= MAX_PEERS;
     if (known !== undefined || isFull || replicaId === origin.replicaId) return known;
-    const peer = new PeerSyncState(replicaId, clock.nowMs(), random, this.#slots, (dueMs) =>
-      this.#wake(dueMs),
+    const wake = (dueMs: number): void => this.#wake(dueMs);
+    const peer = new PeerSyncState(
+      replicaId,
+      clock.nowMs(),
+      random,
+      this.#slots,
+      wake,
+      origin.epoch,
     );
     this.peers.set(replicaId, peer);
     return peer;
   }
 
-  /** Handles a (re)connection: adapts to the server's message size limit, and compares records to recover lost messages. */
+  /** Handles a (re)connection: adapts to the server's message size limit. The peers' next heartbeats reveal the lost changes. */
   #connected(): void {
     const { maxPayloadBytes } = this.#options.bus.state;
     const room =
@@ -336,7 +353,7 @@ export class Replicator {
       maxBytes: Math.min(DEFAULT_CHUNK_BYTES, room),
     };
     const nowMs = this.#options.clock.nowMs();
-    for (const peer of this.peers.values()) peer.want("differences", nowMs);
+    for (const peer of this.peers.values()) peer.reconnected(nowMs);
     this.#beat();
   }
 

@@ -1,6 +1,6 @@
 import { hash32, mix32, SequenceHash } from "../../shared/core/hash.ts";
 import type { InstanceId, ServiceKey } from "../../shared/core/names.ts";
-import type { ProcessState } from "./instance-state.ts";
+import type { InstanceState, ProcessState } from "./instance-state.ts";
 
 /** A compromise: all checksums fit into one small message, and each bucket still holds few instances. */
 export const BUCKET_COUNT = 1_024;
@@ -30,13 +30,17 @@ export class TableDigest {
     this.sums[2 * bucket] = (this.sums[2 * bucket] ?? 0) ^ hash.high;
     this.sums[2 * bucket + 1] = (this.sums[2 * bucket + 1] ?? 0) ^ hash.low;
   }
+}
 
-  differs(bucket: number, theirs: Int32Array): boolean {
-    const { sums } = this;
-    return (
-      sums[2 * bucket] !== theirs[2 * bucket] || sums[2 * bucket + 1] !== theirs[2 * bucket + 1]
-    );
-  }
+export function isBucketEqual(bucket: number, one: Int32Array, other: Int32Array): boolean {
+  return one[2 * bucket] === other[2 * bucket] && one[2 * bucket + 1] === other[2 * bucket + 1];
+}
+
+/** Returns 53 bits of what the state adds to its bucket's checksum. */
+export function versionHashOf(id: InstanceId, [newest]: InstanceState): number {
+  if (newest === undefined) return 0;
+  addVersion(id, newest);
+  return (hash.high >>> 11) * 2 ** 32 + (hash.low >>> 0);
 }
 
 /** The result is the same on every replica. */

@@ -1,8 +1,8 @@
 import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
-import { hlcWallMs } from "./hlc.ts";
+import { hlcAt, hlcWallMs } from "./hlc.ts";
 import type { InstanceState, ProcessState } from "./instance-state.ts";
 import { DEFAULT_RETENTION_MS } from "./retention.ts";
-import type { TableDigest } from "./table-digest.ts";
+import { TableDigest } from "./table-digest.ts";
 
 /** Bounds the tombstones' memory to about 30 MB. */
 export const MAX_TOMBSTONES = 100_000;
@@ -12,6 +12,9 @@ export const MAX_TOMBSTONES = 100_000;
  * must not evict real tombstones.
  */
 export const MAX_UNSEEN_TOMBSTONES = 10_000;
+
+/** Replicas compare only this share of the retention time and of the limits. The rest covers their different clocks and orders. */
+const COMPARED_SHARE = 0.8;
 
 /** The state of an ended instance, kept so that a late message or a stale copy cannot revive its processes. */
 export interface Tombstone {
@@ -79,6 +82,33 @@ export class Tombstones {
     else this.#countById.delete(id);
   }
 
+  /** Returns a time after which no replica has forgotten or evicted a tombstone. */
+  keptAfterHlc(wallMs: number): number {
+    const beyondShare = (kept: ReadonlyMap<string, Tombstone>, limit: number): number => {
+      let surplus = kept.size - Math.floor(limit * COMPARED_SHARE);
+      let last: Tombstone | undefined;
+      for (const one of kept.values()) {
+        if (surplus-- <= 0) break;
+        last = one;
+      }
+      return Math.min(hlcAt(wallMs), endHlcOf(last?.state ?? []));
+    };
+    return Math.max(
+      hlcAt(wallMs - COMPARED_SHARE * this.#retentionMs),
+      beyondShare(this.#ended, MAX_TOMBSTONES),
+      beyondShare(this.#unseen, MAX_UNSEEN_TOMBSTONES),
+    );
+  }
+
+  /** Returns the table's checksums without the tombstones up to the given time; with all of them for 0. */
+  sumsAfter(hlc: number): Int32Array {
+    const digest = new TableDigest();
+    digest.sums.set(this.#digest.sums);
+    for (const { service, id, state } of hlc > 0 ? this.values() : [])
+      if (hasEndedBy(state, hlc)) digest.toggle(service, id, state[0]);
+    return digest.sums;
+  }
+
   /**
    * Expires tombstones by their end time, so that all replicas forget them together. A forward jump of the wall clock
    * counts only after it has lasted for the retention time. Call periodically from startup.
@@ -115,6 +145,15 @@ export class Tombstones {
     yield* this.#ended.values();
     yield* this.#unseen.values();
   }
+}
+
+/** Whether the state is a tombstone from the given time or earlier. */
+export function hasEndedBy(state: InstanceState, hlc: number): boolean {
+  return state[0]?.attachment === undefined && endHlcOf(state) <= hlc;
+}
+
+function endHlcOf([newest]: InstanceState): number {
+  return newest?.end?.hlc ?? newest?.firstHlc ?? 0;
 }
 
 /** Whether all of these processes ended longer ago than the retention time. */

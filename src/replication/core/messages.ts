@@ -70,15 +70,37 @@ export interface MemberFlags {
   readonly isIsolated: boolean;
   /** The replica has waited long enough after startup for instances to register again. */
   readonly isSettled: boolean;
+  /** The replica has no room for further instances. Default: `false`. */
+  readonly isLowOnMemory?: boolean;
 }
 
-/**
- * The data that a pull requests. `changes`: all changes after a sequence number. `differences`: all instances in the
- * buckets whose checksums differ from `sums`.
- */
+/** The data that a pull requests. `changes`: all changes after a sequence number. */
 export type PullSelection =
   | { readonly kind: "changes"; readonly afterSeq: number }
-  | { readonly kind: "differences"; readonly sums: Int32Array };
+  | DifferencesSelection
+  | MissingSelection;
+
+/** The first step of a comparison, which finds the buckets whose checksums differ from `sums`. */
+export interface DifferencesSelection {
+  readonly kind: "differences";
+  readonly sums: Int32Array;
+  /** Omitted with earlier releases, whose checksums include all tombstones, and which exchange whole buckets. */
+  readonly narrowing?:
+    | {
+        /** The checksums include only the tombstones after this time. */
+        readonly endedAfterHlc: number;
+        /** The requester's positions. Buckets that have changed since are skipped. */
+        readonly positions: readonly OriginPosition[];
+      }
+    | undefined;
+}
+
+/** The second step of a comparison: the instances in the buckets whose states are not among the `held` hashes. */
+export interface MissingSelection {
+  readonly kind: "missing";
+  readonly buckets: readonly number[];
+  readonly held: readonly number[];
+}
 
 /** Requests one chunk of a session; the request for chunk 0 opens it. */
 export interface PullRequest {
@@ -110,6 +132,8 @@ export interface PullChunk {
   readonly entries: readonly StateEntry[];
   /** The server's position in every replica's change log, including its own, at the time of the snapshot. */
   readonly known: readonly OriginPosition[];
+  /** The buckets that need the second step of a comparison. Default: none. */
+  readonly differing?: readonly number[] | undefined;
 }
 
 /** A one-time announcement. `leave`: the sender is shutting down, and its clients have moved to other replicas. */

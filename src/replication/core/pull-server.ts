@@ -13,7 +13,7 @@ const SESSION_IDLE_MS = 30_000;
 export interface PullSource {
   readonly origin: ReplicaRun;
   /** Returns the requested entries, or `undefined` if the requested changes have been discarded. */
-  entriesFor(want: PullRequest["want"]): readonly StateEntry[] | undefined;
+  select(request: PullRequest): Pick<PullChunk, "entries" | "differing"> | undefined;
   known(): readonly OriginPosition[];
 }
 
@@ -21,6 +21,7 @@ export interface PullSource {
 interface Session {
   readonly chunks: readonly (readonly StateEntry[])[];
   readonly known: readonly OriginPosition[];
+  readonly differing: PullChunk["differing"];
   usedMs: number;
 }
 
@@ -48,20 +49,24 @@ export class PullServer {
     if (request.chunk !== 0) return this.#refusal(request, "unknown-session");
     // Read the positions first, so that the entries cover at least these positions.
     const positions = this.#source.known();
-    const entries = this.#source.entriesFor(request.want);
+    const { entries, differing } = this.#source.select(request) ?? {};
     if (entries === undefined) return this.#refusal(request, "too-old");
     const chunks = entries.length === 0 ? [[]] : splitIntoBatches(entries, this.limits);
-    const opened = { chunks, known: positions, usedMs: nowMs };
+    const opened = { chunks, known: positions, differing, usedMs: nowMs };
     // Keep only multi-chunk sessions. A repeated request for a single chunk is answered from the current state.
-    if (chunks.length > 1) this.#keep(key, opened, nowMs);
+    if (chunks.length > 1) this.#keep(key, opened);
     return this.#chunkOf(request, opened, nowMs);
   }
 
-  #keep(key: string, session: Session, nowMs: number): void {
-    for (const [other, { usedMs }] of this.#sessions) {
-      const isIdle = nowMs - usedMs >= SESSION_IDLE_MS;
-      if (isIdle || this.#sessions.size >= MAX_PULL_SESSIONS) this.#sessions.delete(other);
-    }
+  /** Releases the states that finished and abandoned sessions hold. */
+  forgetIdle(nowMs: number): void {
+    for (const [key, { usedMs }] of this.#sessions)
+      if (nowMs - usedMs >= SESSION_IDLE_MS) this.#sessions.delete(key);
+  }
+
+  #keep(key: string, session: Session): void {
+    const [oldest = key] = this.#sessions.keys();
+    if (this.#sessions.size >= MAX_PULL_SESSIONS) this.#sessions.delete(oldest);
     this.#sessions.set(key, session);
   }
 
@@ -69,8 +74,14 @@ export class PullServer {
     const entries = session.chunks[request.chunk];
     if (entries === undefined) return this.#refusal(request, "unknown-session");
     session.usedMs = nowMs;
-    const { chunks, known } = session;
-    return { ...this.#refusal(request, "ok"), chunkCount: chunks.length, entries, known };
+    const { chunks, known, differing } = session;
+    return {
+      ...this.#refusal(request, "ok"),
+      chunkCount: chunks.length,
+      entries,
+      known,
+      differing,
+    };
   }
 
   #refusal({ session, chunk }: PullRequest, status: PullStatus): PullChunk {

@@ -78,7 +78,15 @@ export class PullSession {
       this.#chunks[chunk.chunk] = chunk;
       this.#receivedCount++;
     }
-    return this.#receivedCount === first.chunkCount ? "done" : "more";
+    return this.isComplete ? "done" : "more";
+  }
+
+  get isComplete(): boolean {
+    return this.#receivedCount === this.#first?.chunkCount;
+  }
+
+  get differing(): readonly number[] {
+    return this.#first?.differing ?? [];
   }
 
   /** The server's position in each replica's change log when the session began. */

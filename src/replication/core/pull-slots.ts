@@ -4,22 +4,27 @@
  */
 export const MAX_PULLS = 2;
 
-/** Limits the concurrent pulls of one replica, over all origins. */
+/** A load that has made no progress for this long no longer holds back a load from another peer. */
+const STALLED_AFTER_MS = 2_000;
+
+/** Limits the concurrent pulls of one replica, over all origins. Loads run one at a time, as each peer would send the same state. */
 export class PullSlots {
-  readonly #limit: number;
   #taken = 0;
+  #loadStallsAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(limit = MAX_PULLS) {
-    this.#limit = limit;
-  }
-
-  take(): boolean {
-    if (this.#taken >= this.#limit) return false;
+  take(isLoad: boolean, nowMs: number): boolean {
+    if (this.#taken >= MAX_PULLS || (isLoad && nowMs < this.#loadStallsAtMs)) return false;
     this.#taken++;
+    if (isLoad) this.loadProgressed(nowMs);
     return true;
   }
 
-  release(): void {
+  loadProgressed(nowMs: number): void {
+    this.#loadStallsAtMs = nowMs + STALLED_AFTER_MS;
+  }
+
+  release(isLoad: boolean): void {
     this.#taken--;
+    if (isLoad) this.#loadStallsAtMs = Number.NEGATIVE_INFINITY;
   }
 }

@@ -93,12 +93,28 @@ const messages: [string, ReplicationMessage][] = [
     "a heartbeat",
     aHeartbeat(ORIGIN.replicaId, ORIGIN.epoch, {
       received: [{ replicaId: "b", epoch: 3, seq: 17, heardEpoch: 4, silentMs: 250 }],
-      flags: { isLeaving: true, isIsolated: true, isSettled: true },
+      flags: { isLeaving: true, isIsolated: true, isSettled: true, isLowOnMemory: true },
     }),
   ],
   ["a pull of changes", { ...request, want: { kind: "changes", afterSeq: 0 } }],
   ["a pull of differences", { ...request, want: { kind: "differences", sums: SUMS } }],
+  [
+    "a narrowed pull of differences",
+    {
+      ...request,
+      want: {
+        kind: "differences",
+        sums: SUMS,
+        narrowing: { endedAfterHlc: 2 ** 52 + 1, positions: aChunk().known },
+      },
+    },
+  ],
+  [
+    "a pull of missing states",
+    { ...request, want: { kind: "missing", buckets: [0, 1_023], held: [0, 7, 2 ** 53 - 1] } },
+  ],
   ["a chunk", aChunk()],
+  ["a chunk that names buckets", { ...aChunk(), differing: [0, 1_023] }],
   ...(["too-old", "other-epoch", "unknown-session"] as const).map(
     (status): [string, ReplicationMessage] => [status, { ...aChunk(), status }],
   ),

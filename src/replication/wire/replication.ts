@@ -174,6 +174,7 @@ function heartbeatToWire(heartbeat: Heartbeat): HeartbeatMessage {
     leaving: isLeaving,
     isolated: isIsolated,
     settled: isSettled,
+    lowOnMemory: heartbeat.flags.isLowOnMemory === true,
     streams: heartbeat.streams,
     sentMs: wholeMs(heartbeat.sentMs),
   };
@@ -190,7 +191,12 @@ function heartbeatFromWire(message: HeartbeatMessage): Heartbeat {
     address,
     softwareVersion,
     capabilities: sanitizeCapabilities(message.capabilities),
-    flags: { isLeaving: leaving, isIsolated: isolated, isSettled: settled },
+    flags: {
+      isLeaving: leaving,
+      isIsolated: isolated,
+      isSettled: settled,
+      ...(message.lowOnMemory && { isLowOnMemory: true }),
+    },
     ...(message.streams && { streams: message.streams }),
     ...(message.sentMs !== undefined && { sentMs: safeIntegerFromWire(message.sentMs, "sent_ms") }),
   };

@@ -99,7 +99,7 @@ function copies(text: MetricsBuilder, others: readonly ReplicatedMember[]): void
   );
   counter(
     "weir_digest_mismatch_total",
-    "State comparisons with the peer that found differences, excluding the initial comparison. Changes in transit also count as differences.",
+    "State comparisons with the peer that found differences, excluding the initial comparison.",
     ({ mismatchCount }) => mismatchCount,
   );
   counter(

@@ -269,7 +269,11 @@ export interface Heartbeat {
     | StreamCounts
     | undefined;
   /** The sender's monotonic clock in milliseconds. Peers return the value in `ReceivedPosition.echo_ms`. */
-  sentMs?: bigint | undefined;
+  sentMs?:
+    | bigint
+    | undefined;
+  /** Whether the sender is nearly out of memory. Every replica holds all instances, so all of them then refuse new ones. */
+  lowOnMemory: boolean;
 }
 
 /** Counts the clients of a replica that could move to another replica. */
@@ -330,7 +334,34 @@ export interface PullRequest {
      * for each of 1,024 buckets.
      */
     { $case: "bucketSums"; value: Buffer }
+    | //
+    /**
+     * Requests the instances in some buckets whose states the requester lacks. This field is sent only to replicas with
+     * the capability `narrow-repair`.
+     */
+    { $case: "held"; value: HeldStates }
     | undefined;
+  /**
+   * Makes `bucket_sums` the first step of a comparison in two steps. The responder sends only the buckets that are empty
+   * at the requester, and names the others. This field is sent only to replicas with the capability `narrow-repair`.
+   */
+  narrowing: Narrowing | undefined;
+}
+
+/** The scope of a comparison. */
+export interface Narrowing {
+  /** The checksums include only the tombstones after this hybrid logical time, which no replica has forgotten. */
+  endedAfterHlc: bigint;
+  /** The requester's replication positions. The responder skips the buckets that have changed since. */
+  positions: KnownPosition[];
+}
+
+/** The states that a replica holds in some buckets. */
+export interface HeldStates {
+  /** One bit for each of 1,024 buckets, beginning with the lowest bit of the first byte. */
+  buckets: Buffer;
+  /** A 53-bit hash of each instance's state. */
+  hashes: number[];
 }
 
 /** One chunk of the response to a PullRequest. */
@@ -351,6 +382,8 @@ export interface PullChunk {
   entries: StateEntry[];
   /** The responder's replication position for every replica, including itself, at the start of the session. */
   known: KnownPosition[];
+  /** The buckets that need the second step of a comparison, encoded like `HeldStates.buckets`. Empty if there are none. */
+  differingBuckets: Buffer;
 }
 
 /** The last change that was received from one replica. */
@@ -1317,6 +1350,7 @@ function createBaseHeartbeat(): Heartbeat {
     capabilities: [],
     streams: undefined,
     sentMs: undefined,
+    lowOnMemory: false,
   };
 }
 
@@ -1366,6 +1400,9 @@ export const Heartbeat: MessageFns<Heartbeat> = {
         throw new globalThis.Error("value provided for field message.sentMs of type uint64 too large");
       }
       writer.uint32(96).uint64(message.sentMs);
+    }
+    if (message.lowOnMemory !== false) {
+      writer.uint32(104).bool(message.lowOnMemory);
     }
     return writer;
   },
@@ -1477,6 +1514,14 @@ export const Heartbeat: MessageFns<Heartbeat> = {
             }
 
             message.sentMs = reader.uint64() as bigint;
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.lowOnMemory = reader.bool();
             continue;
           }
         }
@@ -1663,7 +1708,7 @@ export const ReceivedPosition: MessageFns<ReceivedPosition> = {
 };
 
 function createBasePullRequest(): PullRequest {
-  return { origin: undefined, requester: "", session: 0n, chunk: 0, want: undefined };
+  return { origin: undefined, requester: "", session: 0n, chunk: 0, want: undefined, narrowing: undefined };
 }
 
 export const PullRequest: MessageFns<PullRequest> = {
@@ -1693,6 +1738,12 @@ export const PullRequest: MessageFns<PullRequest> = {
       case "bucketSums":
         writer.uint32(50).bytes(message.want.value);
         break;
+      case "held":
+        HeldStates.encode(message.want.value, writer.uint32(66).fork()).join();
+        break;
+    }
+    if (message.narrowing !== undefined) {
+      Narrowing.encode(message.narrowing, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -1758,6 +1809,153 @@ export const PullRequest: MessageFns<PullRequest> = {
             message.want = { $case: "bucketSums", value: Buffer.from(reader.bytes()) };
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.want = { $case: "held", value: HeldStates.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.narrowing = Narrowing.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNarrowing(): Narrowing {
+  return { endedAfterHlc: 0n, positions: [] };
+}
+
+export const Narrowing: MessageFns<Narrowing> = {
+  encode(message: Narrowing, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.endedAfterHlc !== 0n) {
+      if (BigInt.asUintN(64, message.endedAfterHlc) !== message.endedAfterHlc) {
+        throw new globalThis.Error("value provided for field message.endedAfterHlc of type uint64 too large");
+      }
+      writer.uint32(8).uint64(message.endedAfterHlc);
+    }
+    for (const v of message.positions) {
+      KnownPosition.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Narrowing {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNarrowing();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.endedAfterHlc = reader.uint64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.positions.push(KnownPosition.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHeldStates(): HeldStates {
+  return { buckets: Buffer.alloc(0), hashes: [] };
+}
+
+export const HeldStates: MessageFns<HeldStates> = {
+  encode(message: HeldStates, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.buckets.length !== 0) {
+      writer.uint32(10).bytes(message.buckets);
+    }
+    if (message.hashes.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.hashes) {
+        writer.double(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HeldStates {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHeldStates();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.buckets = Buffer.from(reader.bytes());
+            continue;
+          }
+          case 2: {
+            if (tag === 17) {
+              message.hashes.push(reader.double());
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.hashes.push(reader.double());
+              }
+
+              continue;
+            }
+
+            break;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1772,7 +1970,16 @@ export const PullRequest: MessageFns<PullRequest> = {
 };
 
 function createBasePullChunk(): PullChunk {
-  return { origin: undefined, session: 0n, status: 0, chunk: 0, chunkCount: 0, entries: [], known: [] };
+  return {
+    origin: undefined,
+    session: 0n,
+    status: 0,
+    chunk: 0,
+    chunkCount: 0,
+    entries: [],
+    known: [],
+    differingBuckets: Buffer.alloc(0),
+  };
 }
 
 export const PullChunk: MessageFns<PullChunk> = {
@@ -1800,6 +2007,9 @@ export const PullChunk: MessageFns<PullChunk> = {
     }
     for (const v of message.known) {
       KnownPosition.encode(v!, writer.uint32(58).fork()).join();
+    }
+    if (message.differingBuckets.length !== 0) {
+      writer.uint32(66).bytes(message.differingBuckets);
     }
     return writer;
   },
@@ -1871,6 +2081,14 @@ export const PullChunk: MessageFns<PullChunk> = {
             }
 
             message.known.push(KnownPosition.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.differingBuckets = Buffer.from(reader.bytes());
             continue;
           }
         }
