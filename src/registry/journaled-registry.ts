@@ -179,8 +179,8 @@ export class JournaledRegistry {
       },
       removed: (record, reason, process) => {
         for (const observer of observers) observer.removed?.(record, reason, process);
-        // Also journal removals of own records that another replica handled, because the next snapshot may be much
-        // later.
+        // Also journal removals of own records that another replica handled, because other changes reach the
+        // disk only within a second.
         const kind = JOURNALED_ENDS[reason];
         const fence = toSavedTombstone(record.service.key, record.id, process);
         if (kind !== undefined && record.isOwn && record !== this.#ending && fence !== undefined)
@@ -194,6 +194,9 @@ export class JournaledRegistry {
       },
       written(service, id) {
         for (const observer of observers) observer.written?.(service, id);
+      },
+      stored(change) {
+        for (const observer of observers) observer.stored?.(change);
       },
       handedOver(record, formerGeneration, former) {
         for (const observer of observers) observer.handedOver?.(record, formerGeneration, former);

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import {
   aControlPlane,
@@ -49,7 +50,7 @@ async function firstRun(store: MemoryStore, clock: FakeClock): Promise<number> {
   const plane = aControlPlane(clock, { store });
   for (const id of ["a", "b", "c"]) plane.replica.register(input(id));
   clock.advance(1_500);
-  await Promise.resolve();
+  await nextTurn();
   void plane.replica.drain(aLeaseKey("a"), 0, new AbortController().signal);
   await plane.replica.deregister(aLeaseKey("b"));
   return plane.watches.epoch;
@@ -104,13 +105,13 @@ test("snapshots are written only after changes", async () => {
   const plane = aControlPlane(clock, { store });
   plane.replica.register(input("a"));
   clock.advance(1_000);
-  for (let i = 0; i < 10; i++) await Promise.resolve();
+  await nextTurn();
   expect(store.records.map(({ instance }) => instance.id)).toEqual(["a"]);
   const written = store.snapshotCount;
   for (let i = 0; i < 10; i++) {
     clock.advance(1_000);
     void plane.replica.renew([aLeaseKey("a")]);
-    await Promise.resolve();
+    await nextTurn();
   }
   expect(store.snapshotCount).toBe(written);
 });
@@ -148,7 +149,7 @@ test.each(SIGNS_OF_LIFE)(
     const living = ["a", "b", "c", "d", "e"];
     for (const id of [...living, "dead"]) first.replica.register(input(id));
     clock.advance(1_500);
-    await Promise.resolve();
+    await nextTurn();
     const plane = aControlPlane(clock, { store });
     expect(plane.replica.registry.instanceCount).toBe(6);
     for (let second = 0; second < 60; second++) {

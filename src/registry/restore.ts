@@ -33,7 +33,7 @@ export function nextEpoch(loaded: LoadedState, wallMs: number): number {
  * mirror reconnects as quickly as an agent, and its long leases only cover its own outages.
  */
 export function longestLeaseMs(loaded: LoadedState): number {
-  return loaded.records
+  return savedRecordsOf(loaded)
     .filter(({ instance }) => !instance.metadata.has(MIRRORED_FROM_KEY))
     .reduce((longest, { instance }) => Math.max(longest, instance.leaseMs), 0);
 }
@@ -50,7 +50,7 @@ export function restoreRegistry(
   { nowMs, wallMs }: RegistryTime,
   settlesAtMs: number,
 ): number {
-  const { header, journal, records } = loaded;
+  const { header, journal } = loaded;
   if (header !== undefined) registry.hlc.advance(header.hlc);
   // Tombstones were timestamped by the previous run's clock, which may have been corrected since.
   const time = { nowMs, wallMs: Math.min(wallMs, header?.savedAtWallMs ?? wallMs) };
@@ -63,13 +63,29 @@ export function restoreRegistry(
     const then = { nowMs, wallMs: Math.min(time.wallMs, hlcWallMs(ended.end?.hlc ?? 0)) };
     registry.merge(end.serviceKey, end.instanceId, [ended], then);
   }
-  const registered = journal.flatMap((entry) => ("record" in entry ? [entry.record] : []));
-  const groups = restoreInstances(registry, [...records, ...registered], time, settlesAtMs);
+  const groups = restoreInstances(registry, savedRecordsOf(loaded), time, settlesAtMs);
   for (const entry of journal)
     if ("operatorRevision" in entry) restoreDecision(registry, entry, time);
   for (const group of groups) registry.leases.add(group);
   for (const record of registry.unowned.group.members()) registry.suspect(record, time.nowMs);
   return registry.instanceCount;
+}
+
+/** Returns the instances that the last run owned. Of an instance's journal entries, only the latest counts. */
+function savedRecordsOf({ records, journal }: LoadedState): SnapshotRecord[] {
+  const keyOf = ({ instance: { namespace, service, id } }: SnapshotRecord): string =>
+    `${serviceKey(namespace, service)}/${id}`;
+  const latest = new Map<string, SnapshotRecord | undefined>();
+  for (const entry of journal) {
+    if (entry.kind === "register") latest.set(keyOf(entry.record), entry.record);
+    else if (entry.kind === "disown") latest.set(`${entry.service}/${entry.id}`, undefined);
+  }
+  // After a crash during a snapshot, that can be newer than the journal. Their versions then decide, if both have one.
+  const isKept = (record: SnapshotRecord): boolean =>
+    !latest.has(keyOf(record)) ||
+    (record.written !== undefined && latest.get(keyOf(record)) !== undefined);
+  const journaled = [...latest.values()].filter((one) => one !== undefined);
+  return [...journaled, ...(latest.size === 0 ? records : records.filter(isKept))];
 }
 
 /** @returns the lease groups of the restored instances, one per lease duration */

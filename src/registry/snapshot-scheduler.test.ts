@@ -12,8 +12,14 @@ test("a snapshot scheduler that is stopped during a write schedules no further s
   const writeSnapshot = vi.fn(() => written.promise);
   const { keepsNothing: _, ...others } = noRegistryStore;
   const store = { ...others, writeSnapshot };
-  const scheduler = new SnapshotScheduler({ clock, log: quietLog, store, registry: aRegistry() });
+  const scheduler = new SnapshotScheduler({
+    clock,
+    log: quietLog,
+    store,
+    registry: { records: aRegistry(), observe: () => undefined },
+  });
   clock.advance(1_000);
+  await turn();
   const after = vi.spyOn(clock, "after");
   const stopped = scheduler.stop();
   written.resolve();

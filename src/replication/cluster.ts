@@ -84,7 +84,7 @@ export interface ClusterContext {
   /** Whether this replica has the resources that a client has seen. */
   readonly hasResources: (seen: OriginPosition) => boolean;
   /** The state that the previous run saved. */
-  readonly loaded: Pick<LoadedState, "header" | "peerCopies">;
+  readonly loaded: Pick<LoadedState, "header" | "peerCopies" | "journal">;
 }
 
 export interface ClusterCallbacks extends CallHandlers {
@@ -111,10 +111,10 @@ export class Cluster {
   readonly missing: MissingReplicas;
   readonly view: ClusterViews;
   readonly #options: ClusterOptions;
-  readonly #context: ClusterContext;
+  readonly #context: Omit<ClusterContext, "loaded">;
   readonly #caughtUp: MonotonicReads;
   readonly #orphans: OrphanManager | undefined;
-  readonly #copies: PeerInstanceBackup | undefined;
+  readonly copies: PeerInstanceBackup | undefined;
   readonly #formerPeers: readonly ReplicaAddress[] | undefined;
   readonly #newerEpoch = new NewerEpochTracker(TWIN_HEARD_WITHIN_MS);
   readonly #ends: (() => void)[] = [];
@@ -123,14 +123,14 @@ export class Cluster {
   #isLeaving = false;
 
   /** Must be constructed before anything is registered or restored, or those changes are never replicated. */
-  constructor(options: ClusterOptions, context: ClusterContext) {
+  constructor(options: ClusterOptions, { loaded, ...context }: ClusterContext) {
     this.#options = options;
     this.#context = context;
     const { members, registry, discovery, clock, clusterClock, log, softwareVersion } = context;
     const self = { replicaId: registry.replicaId, epoch: context.epoch };
     this.members = members;
     const isAwaited = (one: ReplicaAddress) => options.isRevoked?.(one.replicaId) !== true;
-    this.#formerPeers = context.loaded.header?.peers?.filter(isAwaited);
+    this.#formerPeers = loaded.header?.peers?.filter(isAwaited);
     discovery.awaitsPeers = true;
     discovery.awaitsContact = true;
     this.releases = new MixedReleases(() => this.#gateFacts(), clock, log);
@@ -208,7 +208,7 @@ export class Cluster {
       isSynced,
     });
     registry.observe(this.replicator);
-    this.#copies = context.store.peerCopies && this.#peerCopies(context.store.peerCopies);
+    this.copies = context.store.peerCopies && this.#peerCopies(context.store.peerCopies, loaded);
   }
 
   start(duties: ClusterCallbacks): void {
@@ -233,7 +233,6 @@ export class Cluster {
     this.#ends.push(
       () => this.#orphans?.stop(),
       () => this.missing.stop(),
-      () => this.#copies?.write(),
       repeatEvery(clock, MEMBERSHIP_TICK_MS, () => {
         this.#askWitness();
         this.members.tick();
@@ -244,7 +243,6 @@ export class Cluster {
         this.#raiseEpoch();
         if (this.members.hearsAny) registry.records.hlc.rewind(clusterClock.wallMs());
         this.releases.review();
-        this.#copies?.tick();
         duties.balance();
       }),
     );
@@ -277,7 +275,7 @@ export class Cluster {
    * required. Without one, the incompatible replicas may be the real cluster, with instances that are unknown here.
    */
   get maySettle(): boolean {
-    if (!this.isSynced || this.contact.isCutOff || this.#copies?.isPending) return false;
+    if (!this.isSynced || this.contact.isCutOff || this.copies?.isPending) return false;
     return this.releases.strays.length === 0 || this.#hasAllOfSettledPeer();
   }
 
@@ -326,9 +324,9 @@ export class Cluster {
   }
 
   #restoreCopies(): void {
-    if (this.#copies?.isPending !== true || !this.isSynced) return;
+    if (this.copies?.isPending !== true || !this.isSynced) return;
     const heard = this.list().filter(({ state }) => state === "alive");
-    this.#copies.restore(heard, this.contact.isCutOff);
+    this.copies.restore(heard, this.contact.isCutOff);
   }
 
   #hasAllOfSettledPeer(): boolean {
@@ -397,14 +395,10 @@ export class Cluster {
     this.replicator.raise(epoch);
   }
 
-  #peerCopies(store: PeerCopyStore): PeerInstanceBackup {
-    const { registry, clusterClock: clock, log, loaded } = this.#context;
+  #peerCopies(store: PeerCopyStore, loaded: ClusterContext["loaded"]): PeerInstanceBackup {
+    const { registry, clusterClock: clock, log } = this.#context;
     const parts = { store, registry, clock, log, replicator: this.replicator };
-    return new PeerInstanceBackup({
-      ...parts,
-      codec: this.#options.codec,
-      saved: loaded.peerCopies,
-    });
+    return new PeerInstanceBackup({ ...parts, codec: this.#options.codec }, loaded);
   }
 
   #orphanManager(prober: Prober<TcpProbeTarget>): OrphanManager {

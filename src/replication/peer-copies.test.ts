@@ -12,10 +12,12 @@ function aDisk(): RegistryStore {
   let saved: LoadedState = noRegistryStore.load();
   return {
     load: () => saved,
-    appendJournal: async () => undefined,
+    async appendJournal(entry) {
+      saved = { ...saved, journal: [...saved.journal, entry] };
+    },
     close: async () => undefined,
     async writeSnapshot(records, header) {
-      saved = { ...saved, header, records: [...records] };
+      saved = { ...saved, header, records: [...records], journal: [] };
     },
     peerCopies: {
       async write(messages, savedAtWallMs) {
@@ -105,7 +107,7 @@ test("a restarted replica never serves an instance that was deregistered during 
   expect([...counts]).toEqual([0]);
 });
 
-test("in a small mesh, one slow snapshot write does not delay later snapshots", async () => {
+test("in a small mesh, one slow snapshot write does not delay later changes", async () => {
   const cluster = new FakeCluster();
   const disk = aDisk();
   let delayMs = 5_000;
@@ -122,9 +124,8 @@ test("in a small mesh, one slow snapshot write does not delay later snapshots", 
   one.replica.register(aRegisterInput({ id: "a" }));
   two.replica.register(aRegisterInput({ id: "b" }));
   await cluster.pass(5_000, 250);
-  expect([[...disk.load().records].length, disk.load().peerCopies?.messages.length]).toEqual([
-    1, 1,
-  ]);
+  const { journal } = disk.load();
+  expect(journal.map(({ kind }) => kind).sort()).toEqual(["copies", "register"]);
 });
 
 test("an instance that registers again after a deregistration at another replica survives its owner's restart", async () => {

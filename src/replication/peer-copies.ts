@@ -1,8 +1,14 @@
-import { servedProcessOf } from "../registry/core/instance-state.ts";
+import { joinStates, servedProcessOf } from "../registry/core/instance-state.ts";
 import { MAX_FORMER_PROCESSES } from "../registry/core/record.ts";
+import type { StoredChange } from "../registry/core/registry-listener.ts";
 import type { JournaledRegistry } from "../registry/journaled-registry.ts";
-import { pauseAfterWriteMs } from "../registry/snapshot-scheduler.ts";
-import type { PeerCopyStore, SavedPeerCopies } from "../registry/store/registry-store.ts";
+import type { SavedCopies } from "../registry/snapshot-scheduler.ts";
+import type {
+  JournalEntry,
+  LoadedState,
+  PeerCopyStore,
+  SavedPeerCopies,
+} from "../registry/store/registry-store.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import type { StateEntry } from "./core/messages.ts";
@@ -10,19 +16,14 @@ import type { MemberView } from "./core/tracked-replica.ts";
 import type { Replicator } from "./replicator.ts";
 import type { ReplicationCodec } from "./wire/replication-codec.ts";
 
-/** The minimum time between writes. This file is only a fallback: each owner saves its own instances every second. */
-const INTERVAL_MS = 3_000;
-
-/** The interval for rewriting an unchanged file, so that its timestamp shows when this replica last ran. */
-const REWRITE_MS = 300_000;
+/** The interval for an entry without changes, whose timestamp shows when this replica last ran. */
+const MARK_EVERY_MS = 300_000;
 
 /** The number of entries encoded at once, which takes 1 to 3 ms. */
 const ENTRIES_PER_MESSAGE = 250;
 
 export interface PeerBackupOptions {
   readonly store: PeerCopyStore;
-  /** The copies that the previous run saved. */
-  readonly saved: SavedPeerCopies | undefined;
   readonly codec: ReplicationCodec;
   readonly replicator: Pick<Replicator, "incoming" | "own">;
   readonly registry: JournaledRegistry;
@@ -35,31 +36,28 @@ export interface PeerBackupOptions {
  * Saves other replicas' instances on the local disk, in case their owner is missing or has lost its data after a
  * restart. The saved instances are merged only after the reachable replicas have sent their newer removals.
  */
-export class PeerInstanceBackup {
+export class PeerInstanceBackup implements SavedCopies {
+  isOutdated = false;
   readonly #options: PeerBackupOptions;
-  /** The previous run's copies, until they are merged or dropped. The file is not overwritten until then. */
+  /** The previous run's copies, until they are merged or dropped. Nothing is added until then, as they would seem recent. */
   #saved: SavedPeerCopies | undefined;
-  #isChanged = false;
-  #writtenAtMs = Number.NEGATIVE_INFINITY;
-  #dueAtMs = 0;
-  #hasFailed = false;
+  #markedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: PeerBackupOptions) {
+  constructor(
+    options: PeerBackupOptions,
+    { peerCopies, journal }: Pick<LoadedState, "peerCopies" | "journal">,
+  ) {
     this.#options = options;
-    this.#saved = options.saved;
-    options.registry.observe(this);
+    const changes = journal.filter((entry) => entry.kind === "copies");
+    // Without the file, the journal's changes are all that is left.
+    const savedAtWallMs = (changes.at(-1) ?? peerCopies)?.savedAtWallMs;
+    const later = changes.map(({ message }) => Buffer.from(message, "base64"));
+    if (savedAtWallMs !== undefined)
+      this.#saved = { savedAtWallMs, messages: [...(peerCopies?.messages ?? []), ...later] };
   }
 
   get isPending(): boolean {
     return this.#saved !== undefined;
-  }
-
-  upserted(): void {
-    this.#isChanged = true;
-  }
-
-  removed(): void {
-    this.#isChanged = true;
   }
 
   /** Merges or drops the peers' instances that were saved on disk. @param heard the fully synchronized replicas */
@@ -69,41 +67,42 @@ export class PeerInstanceBackup {
     // Old saved instances are unsafe: a running peer may have dropped their tombstones, and would revive them.
     const isOld = clock.wallMs() - this.#saved.savedAtWallMs > registry.records.retentionMs / 2;
     if (isOld && isCutOff) return;
-    const entries = this.#saved.messages.flatMap((bytes) => this.#entriesIn(bytes));
+    const { messages } = this.#saved;
     this.#saved = undefined;
+    this.isOutdated = true;
     const knowing = heard.filter(({ flags }) => isOld || flags.isSettled);
     if (isOld && heard.some(({ flags }) => flags.isSettled)) return;
-    const missing = entries.filter(({ service, id, state }) => {
+    const missing = this.#latestOf(messages).filter(({ service, id, state }) => {
       // Skip an instance id with many former processes, because the saved process's tombstone may have been dropped.
       if (registry.records.stateOf(service, id).length > MAX_FORMER_PROCESSES) return false;
       const owner = servedProcessOf(state)?.attachment.owner.replicaId;
+      if (owner === undefined || owner === registry.replicaId) return false;
       return !knowing.some(({ origin }) => origin.replicaId === owner);
     });
     this.#merge(missing);
   }
 
-  /** Call every second. */
-  tick(): void {
-    const nowMs = this.#options.clock.nowMs();
-    const isStale = this.#isChanged || nowMs - this.#writtenAtMs >= REWRITE_MS;
-    if (isStale && nowMs >= this.#dueAtMs) this.write();
+  journalEntriesOf(changes: readonly StoredChange[]): JournalEntry[] {
+    const { clock, registry } = this.#options;
+    const isDue = changes.length > 0 || clock.nowMs() - this.#markedAtMs >= MARK_EVERY_MS;
+    if (this.#saved !== undefined || !isDue) return [];
+    this.#markedAtMs = clock.nowMs();
+    const entries = changes.map(({ service, id }) => ({
+      service,
+      id,
+      state: registry.records.stateOf(service, id),
+    }));
+    const message =
+      entries.length === 0 ? "" : Buffer.from(this.#encode(entries)).toString("base64");
+    return [{ kind: "copies", savedAtWallMs: clock.wallMs(), message }];
   }
 
-  write(): void {
-    const { store, clock, log, registry } = this.#options;
-    if (this.#saved !== undefined) return;
-    const startedMs = clock.nowMs();
-    [this.#isChanged, this.#writtenAtMs, this.#dueAtMs] = [false, startedMs, Number.MAX_VALUE];
-    const ended = (error?: Error): void => {
-      const nowMs = clock.nowMs();
-      const pauseMs = pauseAfterWriteMs(nowMs - startedMs, registry.records.instanceCount);
-      this.#dueAtMs = nowMs + Math.max(INTERVAL_MS, pauseMs);
-      this.#isChanged ||= error !== undefined;
-      if (error !== undefined && !this.#hasFailed)
-        log.warn({}, `the instances of other replicas could not be saved: ${error.message}`);
-      this.#hasFailed = error !== undefined;
-    };
-    store.write(this.#messages(), clock.wallMs()).then(() => ended(), ended);
+  async write(): Promise<void> {
+    const { store, clock } = this.#options;
+    const saved = this.#saved;
+    this.isOutdated = false;
+    this.#markedAtMs = clock.nowMs();
+    await store.write(saved?.messages ?? this.#messages(), saved?.savedAtWallMs ?? clock.wallMs());
   }
 
   /** Merges saved entries. Replicates the new ones, because the comparisons with peers have already finished. */
@@ -116,22 +115,38 @@ export class PeerInstanceBackup {
     log.info({ count: news.length }, "restored the saved instances of other replicas");
   }
 
-  #entriesIn(bytes: Uint8Array): readonly StateEntry[] {
-    const message = this.#options.codec.decode(bytes);
-    return message?.type === "changes" ? message.entries : [];
+  /** Joins the states of each instance, because the journal's messages update those of the file. */
+  #latestOf(messages: readonly Uint8Array[]): StateEntry[] {
+    const latest = new Map<string, StateEntry>();
+    for (const bytes of messages) {
+      const message = this.#options.codec.decode(bytes);
+      for (const entry of message?.type === "changes" ? message.entries : []) {
+        const key = `${entry.service}/${entry.id}`;
+        const former = latest.get(key);
+        latest.set(
+          key,
+          former ? { ...entry, state: joinStates(former.state, entry.state) } : entry,
+        );
+      }
+    }
+    return [...latest.values()];
+  }
+
+  #encode(entries: readonly StateEntry[]): Uint8Array {
+    const { codec, replicator } = this.#options;
+    const { origin } = replicator.own.log;
+    return codec.encode({ type: "changes", origin, prevSeq: 0, seq: entries.length, entries });
   }
 
   *#messages(): Iterable<Uint8Array> {
-    const { registry, codec, replicator } = this.#options;
-    const { origin } = replicator.own.log;
+    const { registry } = this.#options;
     const records = [...registry.records.foreign.values()].flatMap((group) => [...group.members()]);
     for (let at = 0; at < records.length; at += ENTRIES_PER_MESSAGE) {
       const entries = records
         .slice(at, at + ENTRIES_PER_MESSAGE)
         .filter(({ isGone }) => !isGone)
         .map(({ service, id, state }) => ({ service: service.key, id, state }));
-      if (entries.length > 0)
-        yield codec.encode({ type: "changes", origin, prevSeq: 0, seq: entries.length, entries });
+      if (entries.length > 0) yield this.#encode(entries);
     }
   }
 }

@@ -84,6 +84,10 @@ export function createSimRegistryStore(
         });
       },
     },
+    // Far below the real limit, so that runs have both long journals and many snapshots.
+    get isJournalLong() {
+      return disk.journal.length > 40;
+    },
     appendJournal: (entry) => write(() => disk.journal.push(entry)),
     writeSnapshot(records, header) {
       const taken = [...records];

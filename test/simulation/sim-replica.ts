@@ -60,7 +60,12 @@ export class SimReplica {
     this.#lost = [];
     this.peers.started(this.disk.header?.peers?.map(({ replicaId }) => replicaId) ?? []);
     this.#isStopping = false;
-    const restored = this.disk.records.map(({ instance }) => instance.registrationId);
+    const journaled = this.disk.journal.flatMap((one) =>
+      one.kind === "register" ? one.record : [],
+    );
+    const restored = [...this.disk.records, ...journaled].map(
+      ({ instance }) => instance.registrationId,
+    );
     const check = new RegistryCheck(world, this.name, new Set(restored), this.peers);
     const base: ControlPlaneOptions = {
       replicaId: this.name,

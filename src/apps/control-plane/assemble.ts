@@ -116,7 +116,7 @@ export function assembleReplica(
   options: ControlPlaneOptions,
   epoch: number,
   settlesAtMs: number,
-  loaded: Pick<LoadedState, "header" | "peerCopies">,
+  loaded: Pick<LoadedState, "header" | "peerCopies" | "journal">,
 ) {
   const { replicaId, clock, log, store, softwareVersion, retentionMs } = options;
   const members = new ClusterMembers({ replicaId, epoch }, clock, log, retentionMs);

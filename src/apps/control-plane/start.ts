@@ -66,7 +66,9 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const { clock, log, store, settleAfterMs = DEFAULT_SETTLE_AFTER_MS } = options;
   const startedAtMs = clock.nowMs();
   const loaded = store.load();
-  for (const problem of loaded.problems) log.warn({}, problem);
+  // Closures must not capture `loaded`, which is as large as the registry.
+  const { problems } = loaded;
+  for (const problem of problems) log.warn({}, problem);
   const epoch = nextEpoch(loaded, clock.wallMs());
   const settlesAtMs = settleTimeOf({ startedAtMs, settleAfterMs }, longestLeaseMs(loaded));
   const parts = assembleReplica(options, epoch, settlesAtMs, loaded);
@@ -100,7 +102,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
     resourceStore: storeHealth,
     degraded: () =>
       nonEmpty(
-        ...loaded.problems,
+        ...problems,
         ...(options.fileProblems?.() ?? []),
         snapshots.failure,
         storeHealth.state.problem,
@@ -161,7 +163,7 @@ function keepSnapshots(
     // Until this replica has settled, an empty peer list may be incomplete, so keep the saved list.
     return known?.length === 0 && !discovery.isSettled ? header?.peers : known;
   };
-  return new SnapshotScheduler({ clock, log, store, registry: registry.records, peers });
+  return new SnapshotScheduler({ clock, log, store, registry, peers, copies: cluster?.copies });
 }
 
 function newRebalancer(

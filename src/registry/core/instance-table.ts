@@ -35,8 +35,6 @@ export class InstanceTable {
   instanceCount = 0;
   /** The number of services with at least one instance. */
   usedServiceCount = 0;
-  /** Incremented by every change that a snapshot must contain. */
-  changeCount = 0;
   readonly #listener: RegistryListener;
 
   constructor(listener: RegistryListener, retentionMs: number) {
@@ -56,16 +54,21 @@ export class InstanceTable {
     const record = this.services.get(key)?.records.get(id);
     const process = servedProcessOf(state);
     const isSameProcess = record?.process.registrationId === process?.registrationId;
-    if (record !== undefined && process !== undefined && isSameProcess) {
+    const isUpdate = record !== undefined && process !== undefined && isSameProcess;
+    const hasNewEnds =
+      !isUpdate ||
+      record.former.some((one, i) => one !== state[i + 1]) ||
+      record.former.length + 1 < state.length;
+    const [wasOwn, wasForeign] = [record?.isOwn === true, record?.isOwn === false];
+    this.#listener.stored?.({ service: key, id, wasOwn, wasForeign, hasNewEnds });
+    if (isUpdate) {
       this.#update(record, process, state, groupFor(process, record) ?? record.group);
       return;
     }
     if (record !== undefined) this.#remove(record, state);
     const group = process && groupFor(process, record);
-    if (process === undefined || group === undefined) {
-      this.tombstones.set(key, id, state);
-      this.changeCount++;
-    } else this.#insert(key, process, state, group);
+    if (process === undefined || group === undefined) this.tombstones.set(key, id, state);
+    else this.#insert(key, process, state, group);
   }
 
   #update(
@@ -83,7 +86,6 @@ export class InstanceTable {
     service.count(record.endpoint, -1);
     const isChanged = record.update(process);
     service.count(record.endpoint, 1);
-    if (formerGroup.ownerId === "" || record.isOwn) this.changeCount++;
     if (formerGroup.ownerId === "" && !record.isOwn)
       this.#listener.handedOver(record, generation, formerGroup);
     if (!sameDefaults(defaults, record.defaults) && service.refreshDefaults())
@@ -109,7 +111,6 @@ export class InstanceTable {
     service.emptySinceMs = 0;
     group.add(record);
     this.instanceCount++;
-    this.changeCount++;
     if (service.joined(record)) this.#listener.serviceChanged(service);
     this.#listener.upserted(record, undefined);
   }
@@ -122,7 +123,6 @@ export class InstanceTable {
     record.isGone = true;
     record.group.left();
     this.instanceCount--;
-    this.changeCount++;
     if (service.records.size === 0) this.usedServiceCount--;
     const over = state.find(({ registrationId }) => registrationId === process.registrationId);
     this.#listener.removed(record, over?.end?.reason ?? "superseded", over ?? process);

@@ -3,6 +3,16 @@ import type { InstanceId, ServiceKey } from "../../shared/core/names.ts";
 import type { ProcessState } from "./instance-state.ts";
 import type { InstanceRecord, RecordLeases, RegisteredService } from "./record.ts";
 
+/** A change of an instance's state or lease group, and what the saved files may hold about the instance until then. */
+export interface StoredChange {
+  readonly service: ServiceKey;
+  readonly id: InstanceId;
+  readonly wasOwn: boolean;
+  readonly wasForeign: boolean;
+  /** Whether a process of the instance may have ended. */
+  readonly hasNewEnds: boolean;
+}
+
 /** Receives the changes of a registry, synchronously and in order. */
 export interface RegistryListener {
   /** @param former the endpoint's previous state; `undefined` if it is new */
@@ -14,6 +24,8 @@ export interface RegistryListener {
   forgotten?(service: ServiceKey): void;
   /** Called when this replica has changed an instance's state, which must be sent to other replicas. */
   written(service: ServiceKey, id: InstanceId): void;
+  /** Called for every change that must reach the disk, whichever replica has made it. */
+  stored?(change: StoredChange): void;
   /** Called when another replica becomes a record's owner, because the client moved or the lease was taken over. */
   handedOver(record: InstanceRecord, formerGeneration: number, former: RecordLeases): void;
 }

@@ -116,11 +116,6 @@ export class Registry {
     return [...this.foreign.values()].reduce((left, { size }) => left - size, this.instanceCount);
   }
 
-  /** Incremented by every change that a snapshot must contain. */
-  get changeCount(): number {
-    return this.#table.changeCount;
-  }
-
   /**
    * Registers a process, or updates its registration. Rejects a process that is older than the served process.
    * @param atHlc the registration time of a new process; default: now
@@ -341,12 +336,18 @@ export class Registry {
   /** Continues this run under a higher epoch, because peers know a later epoch of this replica. */
   raise(epoch: number): void {
     this.#self = { ...this.#self, epoch };
-    this.#table.changeCount++;
   }
 
   regroup(record: InstanceRecord, group: RecordLeases): void {
+    const { service, id, isOwn: wasOwn } = record;
+    this.#listener.stored?.({
+      service: service.key,
+      id,
+      wasOwn,
+      wasForeign: !wasOwn,
+      hasNewEnds: false,
+    });
     record.regroup(group);
-    this.#table.changeCount++;
   }
 
   /** Records a call that found no instance of a service, which keeps the service from being forgotten. */

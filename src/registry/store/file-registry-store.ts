@@ -1,3 +1,4 @@
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "../../shared/core/mesh-error.ts";
 import { CORRUPT_FILE_PHRASE } from "../../shared/core/problem-phrases.ts";
@@ -21,6 +22,9 @@ import type {
   SnapshotHeader,
   SnapshotRecord,
 } from "./registry-store.ts";
+
+/** A journal of this size takes 20 ms to read, so a small registry need not be compacted sooner. */
+const SHORT_JOURNAL_BYTES = 2 ** 20;
 
 /**
  * Keeps a replica's state in its own directory: `snapshot`, `journal-N.log`, `peer-copies` and `lock`. Creates the
@@ -51,12 +55,17 @@ class FileRegistryStore implements RegistryStore {
   readonly #journal: Journal;
   readonly #unlock: () => void;
   readonly #snapshots = new SerialQueue();
+  #snapshotBytes = 0;
 
   constructor(stateDir: string, unlock: () => void) {
     this.#path = join(stateDir, "snapshot");
     this.#journal = new Journal(stateDir);
     this.#unlock = unlock;
     this.peerCopies = new PeerCopiesFile(join(stateDir, "peer-copies"));
+  }
+
+  get isJournalLong(): boolean {
+    return this.#journal.bytes > Math.max(SHORT_JOURNAL_BYTES, this.#snapshotBytes);
   }
 
   load(): LoadedState {
@@ -101,6 +110,8 @@ class FileRegistryStore implements RegistryStore {
     const last = await this.#journal.startSegment();
     await writeChecksummed(this.#path, SNAPSHOT_FILE, encodeSnapshot(records, header));
     this.#journal.dropThrough(last);
+    const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+    this.#snapshotBytes = sizeOf(this.#path) + sizeOf(this.peerCopies.path);
   }
 
   async close(): Promise<void> {

@@ -27,6 +27,8 @@ interface Waiting {
  * an incomplete line.
  */
 export class Journal {
+  /** The bytes that have been appended since the latest call of `startSegment`. */
+  bytes = 0;
   readonly #folder: string;
   #number: number;
   #file: FileHandle | undefined;
@@ -59,7 +61,9 @@ export class Journal {
     if (this.#isClosed) return Promise.reject(closed(this.#folder));
     if (this.#waiting.length >= MAX_WAITING) return Promise.reject(tooSlow(this.#folder));
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ line: encodeJournalLine(entry), resolve, reject });
+      const line = encodeJournalLine(entry);
+      this.bytes += line.length;
+      this.#waiting.push({ line, resolve, reject });
       this.#flushing ??= this.#flush();
     });
   }
@@ -72,6 +76,7 @@ export class Journal {
   async startSegment(): Promise<number> {
     await this.#flushing;
     await this.#endSegment();
+    this.bytes = 0;
     return this.#number;
   }
 
@@ -96,6 +101,8 @@ export class Journal {
 
   /** Never rejects: a write failure rejects the entries of its batch. */
   async #flush(): Promise<void> {
+    // Entries that are appended in one turn share one write.
+    await undefined;
     while (this.#waiting.length > 0) {
       const batch = this.#waiting;
       this.#waiting = [];

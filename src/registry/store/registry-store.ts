@@ -50,14 +50,19 @@ export interface SnapshotHeader {
   readonly peers?: readonly { readonly replicaId: string; readonly address: string }[] | undefined;
 }
 
-/** A confirmed decision that must survive a restart. Idempotent. Stored as JSON, so field names must not change. */
+/**
+ * A change since the snapshot. Idempotent. Stored as JSON, so field names must not change. Earlier releases skip the kinds that
+ * they do not know, because they find no known instance in such an entry.
+ */
 export type JournalEntry =
-  /**
-   * Written for clients that register only once. Release 0.1 skips this entry, because it finds no known instance in
-   * the entry.
-   */
+  /** The state of an instance that this replica owns. */
   | { readonly kind: "register"; readonly record: SnapshotRecord }
+  /** The instance has ended, or another replica owns it. */
+  | { readonly kind: "disown"; readonly service: ServiceKey; readonly id: InstanceId }
+  /** The tombstone has the reason. Any end that is no confirmed removal has the kind `supersede`. */
   | { readonly kind: "deregister" | "evict" | "supersede"; readonly fence: SavedTombstone }
+  /** Changes of other replicas' instances: a message of the replication protocol, in base64. */
+  | { readonly kind: "copies"; readonly savedAtWallMs: number; readonly message: string }
   | {
       readonly kind: "drain" | "undrain";
       readonly serviceKey: ServiceKey;
@@ -67,7 +72,7 @@ export type JournalEntry =
       readonly firstRegisteredHlc?: number;
     };
 
-/** The saved state that a replica starts from: the snapshot, and the decisions made since. */
+/** The saved state that a replica starts from: the snapshot, and the changes since. */
 export interface LoadedState {
   /** `undefined` without a usable snapshot. */
   readonly header: SnapshotHeader | undefined;
@@ -95,6 +100,8 @@ export interface RegistryStore {
   readonly peerCopies?: PeerCopyStore;
   /** Set if the store persists nothing, so that snapshots can be skipped. */
   readonly keepsNothing?: true;
+  /** Whether the journal has outgrown the files that it updates, so that a new snapshot is worth its cost. Default: `false`. */
+  readonly isJournalLong?: boolean;
   /** Called once, before the first write. @throws MeshError STORAGE_FAILED when nothing can be read. */
   load(): LoadedState;
   /**

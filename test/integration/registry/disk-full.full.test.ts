@@ -1,4 +1,4 @@
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -48,12 +48,14 @@ test.skipIf(!canMountTmpfs())(
         "300s",
         ...at,
       );
+    await waitUntil("the first snapshot exists", () => readdirSync(stateDir).includes("snapshot"));
     await register("a", "8081");
     await register("b", "8082");
     expect((await weir("evict", "orders", "b", ...at)).code).toBe(0);
-    // Wait until the journal is empty, because its last page has room for a few entries even on a full disk.
-    await waitUntil("a snapshot has all of the journal", () =>
-      readdirSync(stateDir).every((name) => !name.startsWith("journal-")),
+    await waitUntil("the journal has all changes", () =>
+      readdirSync(stateDir)
+        .filter((name) => name.startsWith("journal-"))
+        .some((name) => readFileSync(join(stateDir, name), "utf8").includes('"disown"')),
     );
     small.fill();
 
