@@ -2,15 +2,18 @@ import { EJECTED_PENALTY, endpointRank, ORDINARY_RANK, UNUSABLE_RANK } from "./e
 import type { EndpointLoad } from "./endpoint-load.ts";
 import { priorityShares } from "./priority-shares.ts";
 
+/** What the selection knows about an endpoint. */
+export type Candidate = Pick<EndpointLoad, "endpoint" | "health">;
+
 /** Endpoints of one priority that get requests. */
-export interface PriorityLevel {
+export interface PriorityLevel<T extends Candidate = EndpointLoad> {
   /** 0 for primaries, higher for backups. */
   readonly priority: number;
-  readonly loads: readonly EndpointLoad[];
+  readonly loads: readonly T[];
   /** The level's share of requests. Above 0; the shares of all levels sum to 1. */
   readonly share: number;
   /** The failing endpoints of this priority. Default: none. */
-  readonly failing?: readonly EndpointLoad[];
+  readonly failing?: readonly T[];
 }
 
 /**
@@ -19,27 +22,27 @@ export interface PriorityLevel {
  * that have the lowest priority number.
  * @returns at least one level, lowest priority number first; the level is empty if no endpoint can serve
  */
-export function selectLevels(loads: Iterable<EndpointLoad>): readonly PriorityLevel[] {
+export function selectLevels<T extends Candidate>(loads: Iterable<T>): readonly PriorityLevel<T>[] {
   const all = [...loads];
   const levels = ordinaryLevels(all);
   return levels.length > 0 ? levels : [lastResort(all)];
 }
 
 /** True for an endpoint that is not a last resort, whatever its priority. A skipped endpoint is still usable. */
-export function isUsable(load: EndpointLoad): boolean {
+export function isUsable(load: Candidate): boolean {
   return classOf(load) === ORDINARY_RANK;
 }
 
-interface Capacity {
+interface Capacity<T> {
   readonly priority: number;
-  readonly usable: EndpointLoad[];
-  readonly failing: EndpointLoad[];
+  readonly usable: T[];
+  readonly failing: T[];
   usableWeight: number;
   /** The total weight, including failing endpoints. Draining endpoints are excluded: a drain is not a failure. */
   weight: number;
 }
 
-function ordinaryLevels(loads: readonly EndpointLoad[]): PriorityLevel[] {
+function ordinaryLevels<T extends Candidate>(loads: readonly T[]): PriorityLevel<T>[] {
   const capacities = capacitiesOf(loads).sort((a, b) => a.priority - b.priority);
   const shares = priorityShares(
     capacities[0]?.weight ?? 0,
@@ -57,8 +60,8 @@ function ordinaryLevels(loads: readonly EndpointLoad[]): PriorityLevel[] {
   });
 }
 
-function capacitiesOf(loads: readonly EndpointLoad[]): Capacity[] {
-  const byPriority = new Map<number, Capacity>();
+function capacitiesOf<T extends Candidate>(loads: readonly T[]): Capacity<T>[] {
+  const byPriority = new Map<number, Capacity<T>>();
   for (const load of loads) {
     const { priority, weight, state } = load.endpoint;
     if (weight === 0 || state === "draining") continue;
@@ -75,8 +78,8 @@ function capacitiesOf(loads: readonly EndpointLoad[]): Capacity[] {
   return [...byPriority.values()];
 }
 
-function lastResort(loads: readonly EndpointLoad[]): PriorityLevel {
-  let candidates: EndpointLoad[] = [];
+function lastResort<T extends Candidate>(loads: readonly T[]): PriorityLevel<T> {
+  let candidates: T[] = [];
   let bestClass = UNUSABLE_RANK;
   let bestPriority = Number.POSITIVE_INFINITY;
   for (const load of loads) {
@@ -98,12 +101,12 @@ function lastResort(loads: readonly EndpointLoad[]): PriorityLevel {
 }
 
 /** Skipped endpoints count towards their level's share, so their requests go to their peers and never to a backup. */
-function withoutSkipped(loads: readonly EndpointLoad[]): readonly EndpointLoad[] {
+function withoutSkipped<T extends Candidate>(loads: readonly T[]): readonly T[] {
   const others = loads.filter(({ health }) => health.state !== "skipped");
   return others.length > 0 ? others : loads;
 }
 
-function classOf({ endpoint, health: { state } }: EndpointLoad): number {
+function classOf({ endpoint, health: { state } }: Candidate): number {
   const known = endpointRank(endpoint);
   const isOut = state === "failed" || state === "on-trial";
   return known !== UNUSABLE_RANK && isOut ? known + EJECTED_PENALTY : known;

@@ -1,6 +1,11 @@
 /** Server-side endpoint selection for clients in simple mode. */
-import { isUsable, type PriorityLevel, selectLevels } from "../../balancing/core/candidates.ts";
-import { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import {
+  type Candidate,
+  isUsable,
+  type PriorityLevel,
+  selectLevels,
+} from "../../balancing/core/candidates.ts";
+import { SERVING } from "../../balancing/core/endpoint-health.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { withWeight } from "./weighted-endpoint.ts";
 
@@ -19,9 +24,12 @@ export interface EndpointList {
 
 /** Selects endpoints as agents do, but avoids suspect endpoints, because a simple client cannot eject dead ones. */
 export function endpointListOf(all: readonly Endpoint[]): EndpointList {
-  const loads = all.map((endpoint) => new EndpointLoad(endpoint));
+  const loads = all.map((endpoint) => ({ endpoint, health: SERVING }));
   const levels = selectLevels(loads);
-  const endpoints = levels.flatMap((level) => weighted(level, levels.length > 1));
+  const endpoints = ([] as Endpoint[]).concat(
+    ...levels.map((level) => weighted(level, levels.length > 1)),
+  );
+  if (endpoints.length === all.length) return { endpoints, backups: [] };
   const chosen = new Set(endpoints.map(({ id }) => id));
   const backups = loads
     .filter((load) => isUsable(load) && !chosen.has(load.endpoint.id))
@@ -35,7 +43,7 @@ export function endpointListOf(all: readonly Endpoint[]): EndpointList {
  * @param isShared whether other priorities also get requests, so that the weights must also express this priority's
  * share
  */
-function weighted({ loads, share }: PriorityLevel, isShared: boolean): Endpoint[] {
+function weighted({ loads, share }: PriorityLevel<Candidate>, isShared: boolean): Endpoint[] {
   const all = loads.map(({ endpoint }) => endpoint);
   const unsuspected = all.filter((endpoint) => !isSuspect(endpoint));
   const isEnough =

@@ -120,7 +120,12 @@ function rejectionOf({ trouble }: StreamSubscription): string {
 function stateOf(subscription: StreamSubscription): AgentState {
   const { trouble, watcher } = subscription;
   if (trouble !== undefined) return rejectionOf(subscription) === "" ? "held" : "nacked";
-  return watcher.isDirty(subscription) || subscription.hasUnacked ? "stale" : "synced";
+  const { view, sentVersion } = subscription;
+  const awaitsList =
+    watcher.hello.simple !== undefined && view.exists && sentVersion < view.version;
+  return watcher.isDirty(subscription) || subscription.hasUnacked || awaitsList
+    ? "stale"
+    : "synced";
 }
 
 const SEVERITY: readonly AgentState[] = ["synced", "stale", "held", "nacked"];

@@ -55,7 +55,7 @@ export class UpdateBroadcaster {
     if (!isWatched) return false;
     const service = this.#services.hold(view);
     this.#joinAll(service);
-    service.changed(view.version > before);
+    service.changed(before);
     const nowMs = this.#clock.nowMs();
     const canDelta = view.version > before && view.canDeltaFrom(before);
     const isComplete = this.#isComplete(view);
@@ -158,7 +158,7 @@ export class UpdateBroadcaster {
       const service = this.#services.hold(subscription.view);
       const isSettled = this.#isComplete(subscription.view) && !watcher.isBehind;
       const step = { subscription, service, isSettled, nowMs: this.#clock.nowMs() };
-      if (watcher.hello.simple ? sendList(step, this.#positions) : sendNext(step)) continue;
+      if (watcher.hello.simple ? this.#sendList(step) : sendNext(step)) continue;
       watcher.clean(subscription);
       this.#dropIfUnknown(subscription);
     }
@@ -177,6 +177,44 @@ export class UpdateBroadcaster {
         ),
       );
     }
+  }
+
+  /** Sends the endpoint list to a watcher in simple mode. @returns false if the watcher is up to date, or is served later */
+  #sendList({ subscription, service, isSettled, nowMs }: Step): boolean {
+    const { watcher, view } = subscription;
+    subscription.serviceSentVersion = view.serviceVersion;
+    subscription.lastSent = isSettled ? "settled" : "unsettled";
+    // Send no list for a service that may still exist: an empty list would claim that it has no instances.
+    const isUnknown = !view.exists && !isSettled;
+    if (subscription.sentVersion === view.version || isUnknown) return false;
+    const wanted = watcher.hello.simple?.metadata;
+    const dueAtMs = service.lists.dueAtMs(wanted, subscription.sentVersion, nowMs);
+    if (dueAtMs > nowMs && view.exists) {
+      this.#sendListsAt(service, dueAtMs);
+      return false;
+    }
+    const list = service.lists.take(wanted, nowMs);
+    subscription.busy ??= new Map();
+    subscription.sentVersion = view.version;
+    const bytes = USUAL_ENDPOINT_BYTES * (list.endpoints.length + list.backups.length);
+    subscription.sent({ type: "endpoints", version: view.version, chunk: 0, bytes }, nowMs);
+    if (watcher.sink.sendList?.(list, this.#positions()) === false) watcher.isWritable = false;
+    return true;
+  }
+
+  #sendListsAt(service: WatchedService, dueAtMs: number): void {
+    if (dueAtMs >= service.listsDueAtMs) return;
+    service.listsDueAtMs = dueAtMs;
+    this.#clock.after(Math.ceil(dueAtMs - this.#clock.nowMs()), () => {
+      if (service.listsDueAtMs !== dueAtMs) return;
+      service.listsDueAtMs = Number.POSITIVE_INFINITY;
+      for (const subscription of [...service.subscribers]) {
+        const { watcher, sentVersion, view } = subscription;
+        if (!watcher.hello.simple || sentVersion === view.version) continue;
+        watcher.markDirty(subscription);
+        this.pump(watcher);
+      }
+    });
   }
 
   #isComplete(view: ServiceView): boolean {
@@ -271,26 +309,6 @@ function sendNext(step: Step): boolean {
   // The agent may hold endpoints that this replica never listed, and only a snapshot removes them.
   if (subscription.trouble?.isHeld && view.size > 0) return beginSnapshot(step);
   return sendNotice(step, view.size === 0 ? "absent" : "resumed");
-}
-
-/** Sends the endpoint list to a watcher in simple mode. @returns false if the watcher is up to date */
-function sendList(
-  { subscription, service, isSettled, nowMs }: Step,
-  positions: () => readonly OriginPosition[],
-): boolean {
-  const { watcher, view } = subscription;
-  subscription.serviceSentVersion = view.serviceVersion;
-  subscription.lastSent = isSettled ? "settled" : "unsettled";
-  // Send no list for a service that may still exist: an empty list would claim that it has no instances.
-  const isUnknown = !view.exists && !isSettled;
-  if (subscription.sentVersion === view.version || isUnknown) return false;
-  const list = service.list(watcher.hello.simple?.metadata);
-  subscription.busy ??= new Map();
-  subscription.sentVersion = view.version;
-  const bytes = USUAL_ENDPOINT_BYTES * (list.endpoints.length + list.backups.length);
-  subscription.sent({ type: "endpoints", version: view.version, chunk: 0, bytes }, nowMs);
-  if (watcher.sink.sendList?.(list, positions()) === false) watcher.isWritable = false;
-  return true;
 }
 
 export function writeTrackedFrame(

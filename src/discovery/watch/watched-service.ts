@@ -1,11 +1,7 @@
-import type { Endpoint } from "../../shared/core/endpoint.ts";
-import { hasMetadata } from "../../shared/core/has-metadata.ts";
-import type { Metadata } from "../../shared/core/instance.ts";
-import { endpointListOf } from "../core/endpoint-list.ts";
 import type { ServiceView } from "../core/service-view.ts";
 import type { SnapshotChunkGetter } from "../core/subscription.ts";
 import type { UpdateEncoder } from "../update-encoder.ts";
-import type { ServiceList } from "../watch-service.ts";
+import { SimpleLists } from "./simple-lists.ts";
 import type { StreamSubscription } from "./watcher.ts";
 
 /** The number of cached deltas per service. Watchers are rarely at more than a few different versions. */
@@ -28,13 +24,15 @@ export class WatchedService {
   readonly subscribers = new Set<StreamSubscription>();
   /** Whether the streams that watch all services were added as subscribers. False while the service does not exist. */
   isJoinedByAll = false;
+  /** When the watchers in simple mode that wait for a list are served next. */
+  listsDueAtMs = Number.POSITIVE_INFINITY;
   readonly #encoder: UpdateEncoder;
   #deltas = new Map<number, Uint8Array | undefined>();
   readonly #notices = new Map<NoticeKind, Uint8Array>();
   readonly #formers = new Map<number, Uint8Array>();
   #snapshot: SnapshotChunkGetter | undefined;
   #record: Uint8Array | undefined;
-  #list: ServiceList | undefined;
+  #lists: SimpleLists | undefined;
   #isSettled = false;
 
   constructor(view: ServiceView, encoder: UpdateEncoder) {
@@ -42,11 +40,17 @@ export class WatchedService {
     this.#encoder = encoder;
   }
 
-  /** @param hasNewEndpoints false when only defaults changed */
-  changed(hasNewEndpoints: boolean): void {
+  get lists(): SimpleLists {
+    this.#lists ??= new SimpleLists(this.view);
+    return this.#lists;
+  }
+
+  /** @param before the former version, which is the current one when only defaults changed */
+  changed(before: number): void {
     this.#record = undefined;
     this.#forget();
-    if (!hasNewEndpoints) return;
+    if (this.view.version <= before) return;
+    this.#lists?.changed(before, this.subscribers.size);
     // In-flight counts that agents reported during an earlier drain do not apply to this drain.
     for (const endpoint of this.view.drainedNow()) {
       for (const { watcher } of this.subscribers) watcher.forgetInFlight(this.view.key, endpoint);
@@ -79,20 +83,6 @@ export class WatchedService {
         frames.push({ bytes: this.#encoder.encode(update), isLast: update.isLastChunk });
       return frames[chunk];
     };
-  }
-
-  list(wanted: Metadata | undefined): ServiceList {
-    if (wanted !== undefined)
-      return this.#listOf(
-        this.view.endpoints().filter(({ metadata }) => hasMetadata(metadata, wanted)),
-      );
-    this.#list ??= this.#listOf(this.view.endpoints());
-    return this.#list;
-  }
-
-  #listOf(endpoints: readonly Endpoint[]): ServiceList {
-    const { namespace, service, version } = this.view;
-    return { namespace, service, version, ...endpointListOf(endpoints) };
   }
 
   recordFrame(settled: boolean): Uint8Array {
@@ -132,7 +122,6 @@ export class WatchedService {
 
   #forget(): void {
     this.#snapshot = undefined;
-    this.#list = undefined;
     // Clearing even an empty Map allocates a new table, and most services have no watcher at all.
     if (this.#notices.size > 0) this.#notices.clear();
     if (this.#formers.size > 0) this.#formers.clear();

@@ -21,30 +21,65 @@ const CURSOR = 50;
 /** The first byte of a cursor. Length-delimited positions follow, except from a standalone replica. */
 const CURSOR_FORMAT = 1;
 
-const encoded = new WeakMap<ServiceList, Uint8Array>();
+const encoded = new WeakMap<ServiceList, { readonly cursor: Buffer; readonly frame: Buffer }>();
 
-/** Encodes a whole `WatchResponse`. Only the cursor is encoded again for each watcher. */
+/** Encodes a whole `WatchResponse`. Watchers that are served together have the same cursor, and share the bytes. */
 export function encodeList(list: ServiceList, positions: readonly OriginPosition[]): Buffer {
-  const shared = encoded.get(list) ?? withoutCursor(list);
-  encoded.set(list, shared);
-  const writer = new BinaryWriter().uint32(WATCH_RESPONSE_LIST).fork().raw(shared);
-  writer.uint32(CURSOR).fork().uint32(CURSOR_FORMAT);
+  const writer = new BinaryWriter().uint32(CURSOR).fork().uint32(CURSOR_FORMAT);
   for (const position of positions) encodePosition(position, writer.fork()).join();
-  return asBuffer(writer.join().join().finish());
+  const cursor = asBuffer(writer.join().finish());
+  const known = encoded.get(list);
+  if (known?.cursor.equals(cursor)) return known.frame;
+  const frame = frameOf(list, cursor);
+  encoded.set(list, { cursor, frame });
+  return frame;
 }
 
-function withoutCursor({
-  namespace,
-  service,
-  version,
-  endpoints,
-  backups,
-}: ServiceList): Uint8Array {
+/** Copies each part once, because a list can take megabytes. */
+function frameOf(list: ServiceList, cursor: Buffer): Buffer {
+  const { namespace, service, version } = list;
   const empty = { endpoints: [], backups: [], cursor: Buffer.alloc(0) };
-  const writer = EndpointList.encode({ namespace, service, version: BigInt(version), ...empty });
-  for (const endpoint of endpoints) writer.uint32(ENDPOINTS).bytes(encodeEndpoint(endpoint));
-  for (const endpoint of backups) writer.uint32(BACKUPS).bytes(encodeEndpoint(endpoint));
-  return writer.finish();
+  const head = EndpointList.encode({
+    namespace,
+    service,
+    version: BigInt(version),
+    ...empty,
+  }).finish();
+  const parts = list.endpoints.concat(list.backups).map(encodeEndpoint);
+  const size = parts.reduce(
+    (sum, { length }) => sum + fieldSizeOf(length),
+    head.length + cursor.length,
+  );
+  const frame = Buffer.allocUnsafe(fieldSizeOf(size));
+  let at = writeFieldHeader(frame, 0, WATCH_RESPONSE_LIST, size);
+  frame.set(head, at);
+  at += head.length;
+  parts.forEach((part, index) => {
+    at = writeFieldHeader(
+      frame,
+      at,
+      index < list.endpoints.length ? ENDPOINTS : BACKUPS,
+      part.length,
+    );
+    frame.set(part, at);
+    at += part.length;
+  });
+  frame.set(cursor, at);
+  return frame;
+}
+
+function fieldSizeOf(length: number): number {
+  return 1 + Math.ceil((32 - Math.clz32(length | 1)) / 7) + length;
+}
+
+/** @returns the offset of the field's content */
+function writeFieldHeader(to: Buffer, offset: number, tag: number, length: number): number {
+  let at = offset;
+  to[at++] = tag;
+  let left = length;
+  for (; left > 127; left >>>= 7) to[at++] = (left & 127) | 128;
+  to[at++] = left;
+  return at;
 }
 
 /** @throws MeshError INVALID_ARGUMENT for a cursor that no replica has sent */

@@ -5,6 +5,8 @@ import { NO_LOCALITY, NO_METADATA } from "../../../src/shared/core/instance.ts";
 import type { MeshError } from "../../../src/shared/core/mesh-error.ts";
 import type { OriginPosition } from "../../../src/shared/core/version-vector.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { PROPERTY_SEED } from "../../support/harness/property-seed.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 const ORDERS = { namespace: "default", service: "orders" };
@@ -141,4 +143,54 @@ test("a drain waits until an agent in simple mode acknowledges the endpoint list
 test("the endpoint list of an agent in simple mode is filtered by metadata", async () => {
   const { one } = await settledPair();
   expect(simpleAgent(one, undefined, new Map([["zone", "x"]])).lists).toEqual(["b"]);
+});
+
+test("a large list gathers new instances, but a removal goes out at once", async () => {
+  const { cluster, one } = await settledPair();
+  for (let n = 0; n < 2_000; n++) register(one, `<${n}>`);
+  await cluster.pass(1_000);
+  const agent = simpleAgent(one);
+  for (let n = 0; n < 10; n++) {
+    register(one, `[${n}]`);
+    agent.applied();
+    await cluster.pass(10);
+  }
+  expect(agent.lists).toHaveLength(1);
+  await cluster.pass(200);
+  expect(agent.lists).toHaveLength(2);
+  expect(agent.lists[1]).toContain("[0][1][2][3][4][5][6][7][8][9]");
+  agent.applied();
+  await one.replica.deregister(leaseOf("[4]"));
+  await cluster.pass(10);
+  expect(agent.lists.at(-1)).toContain("[3][5]");
+});
+
+test("lists that are updated from changes hold exactly the matching instances", async () => {
+  const random = seededRandom(PROPERTY_SEED);
+  const { cluster, one } = await settledPair();
+  const filters = [undefined, new Map([["zone", "x"]]), new Map([["zone", "y"]])];
+  const agents = filters.map((filter) => simpleAgent(one, undefined, filter));
+  const zones = new Map([
+    ["a", ""],
+    ["b", "x"],
+  ]);
+  for (let step = 0; step < 300; step++) {
+    const [id, zone] = [`<${step - Math.floor(random() * 8)}>`, random() < 0.5 ? "x" : "y"];
+    if (zones.get(id) === "gone") continue;
+    const isEnd = zones.has(id) && random() < 0.4;
+    if (isEnd) await one.replica.deregister(leaseOf(id));
+    else register(one, id, new Map([["zone", zone]]));
+    zones.set(id, isEnd ? "gone" : zone);
+    if (random() < 0.6) continue;
+    for (const agent of agents) agent.applied();
+    await cluster.pass(20);
+    const idsIn = (wanted: string[]) =>
+      [...zones.keys()]
+        .filter((key) => wanted.includes(zones.get(key) ?? ""))
+        .sort()
+        .join("");
+    expect(agents.map(({ lists }) => lists.at(-1))).toEqual(
+      [["", "x", "y"], ["x"], ["y"]].map(idsIn),
+    );
+  }
 });

@@ -1,0 +1,126 @@
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { hasMetadata } from "../../shared/core/has-metadata.ts";
+import type { Metadata } from "../../shared/core/instance.ts";
+import { endpointListOf } from "../core/endpoint-list.ts";
+import type { ServiceView } from "../core/service-view.ts";
+import type { ServiceList } from "../watch-service.ts";
+
+/** Each millisecond allows this many sent endpoints. The lists of one service then take about a third of a core at most. */
+const ENDPOINTS_PER_MS = 1_000;
+
+/** Lists go out without any wait while they are no further than this ahead of that rate. */
+const BURST_MS = 20;
+
+/** New instances wait for others in a list of this size or more, for up to `maxMs`. Agents do the same. */
+const GATHERING = { minEndpoints: 256, endpointsPerMs: 10, maxMs: 1_000 };
+
+/** The list for one filter. */
+interface Selection {
+  list: ServiceList;
+  /** The endpoints that match the filter, ordered by id. */
+  readonly matching: readonly Endpoint[];
+  /** When a watcher first found the list outdated. */
+  outdatedAtMs: number | undefined;
+}
+
+/** The lists of one service for watchers in simple mode. Each is built once for all its watchers, and for as many changes as possible. */
+export class SimpleLists {
+  readonly #view: ServiceView;
+  readonly #selections = new Map<string, Selection>();
+  /** The latest version that did more than add instances. */
+  #urgentVersion = 0;
+  #size: number;
+  #busyUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(view: ServiceView) {
+    this.#view = view;
+    this.#size = view.size;
+  }
+
+  /** @param watcherCount no more filters than this can be in use */
+  changed(before: number, watcherCount: number): void {
+    const view = this.#view;
+    const delta = view.canDeltaFrom(before) ? view.delta(before, true) : undefined;
+    const addedCount = view.size - this.#size;
+    const onlyAdds =
+      addedCount > 0 && delta?.upserts.length === addedCount && delta.removals.length === 0;
+    if (!onlyAdds) this.#urgentVersion = view.version;
+    this.#size = view.size;
+    if (this.#selections.size > watcherCount) this.#selections.clear();
+  }
+
+  /** Returns when a watcher that has the given version may get the next list. */
+  dueAtMs(wanted: Metadata | undefined, sentVersion: number, nowMs: number): number {
+    const selection = this.#selections.get(keyOf(wanted));
+    if (sentVersion < 0 || !selection || selection.list.version === this.#view.version)
+      return nowMs;
+    selection.outdatedAtMs ??= nowMs;
+    const size = sizeOf(selection.list);
+    const mayGather = sentVersion >= this.#urgentVersion && size >= GATHERING.minEndpoints;
+    const gatherMs = mayGather ? Math.min(GATHERING.maxMs, size / GATHERING.endpointsPerMs) : 0;
+    return Math.max(selection.outdatedAtMs + gatherMs, this.#busyUntilMs - BURST_MS);
+  }
+
+  /** Returns the current list, and counts it as sent to one watcher. */
+  take(wanted: Metadata | undefined, nowMs: number): ServiceList {
+    const key = keyOf(wanted);
+    let selection = this.#selections.get(key);
+    if (selection?.list.version !== this.#view.version) {
+      selection = this.#select(wanted, selection);
+      this.#selections.set(key, selection);
+    }
+    this.#busyUntilMs =
+      Math.max(nowMs, this.#busyUntilMs) + sizeOf(selection.list) / ENDPOINTS_PER_MS;
+    return selection.list;
+  }
+
+  #select(wanted: Metadata | undefined, former: Selection | undefined): Selection {
+    const view = this.#view;
+    const { namespace, service, version } = view;
+    const matching = this.#matching(wanted, former);
+    const list = { namespace, service, version, ...endpointListOf(matching) };
+    return { list, matching, outdatedAtMs: undefined };
+  }
+
+  /** Reads only the changes since the former list, so that a filter costs what it selects. */
+  #matching(wanted: Metadata | undefined, former: Selection | undefined): Endpoint[] {
+    const view = this.#view;
+    const matches = ({ metadata }: Endpoint): boolean => !wanted || hasMetadata(metadata, wanted);
+    if (!former || !view.canDeltaFrom(former.list.version)) return view.endpoints().filter(matches);
+    const { upserts, removals } = view.delta(former.list.version, true);
+    const changed = [...removals, ...upserts].map(({ id }) => id).sort();
+    const before = former.matching;
+    const matching: Endpoint[] = [];
+    let from = 0;
+    const copyUpTo = (end: number): void => {
+      for (; from < end; from++) matching.push(before[from] as Endpoint);
+    };
+    for (const id of changed) {
+      copyUpTo(firstFrom(before, id));
+      if (before[from]?.id === id) from++;
+      const endpoint = view.get(id);
+      if (endpoint && matches(endpoint)) matching.push(endpoint);
+    }
+    copyUpTo(before.length);
+    return matching;
+  }
+}
+
+function keyOf(wanted: Metadata | undefined): string {
+  return wanted === undefined ? "" : JSON.stringify([...wanted].sort());
+}
+
+function sizeOf({ endpoints, backups }: ServiceList): number {
+  return endpoints.length + backups.length;
+}
+
+/** Returns the index of the first endpoint whose id is not less than the given one. */
+function firstFrom(endpoints: readonly Endpoint[], id: string): number {
+  let [low, high] = [0, endpoints.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((endpoints[middle] as Endpoint).id < id) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
