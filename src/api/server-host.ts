@@ -1,13 +1,16 @@
 import type { RedundancyStatus } from "../replication/cluster-status.ts";
 import type { CaExpiryStatus } from "../shared/core/trust.ts";
 import type { FinishedCallCount } from "../shared/grpc/server/finished-calls.ts";
+import type { HeapRoom } from "../shared/process/heap-room.ts";
 import type { ListenerState, ServerProcessState, StateDirectoryState } from "./server.ts";
 
-/** The state of a server's machine and process, for operators; requests never depend on it. */
+/** The state of a server's machine and process, for operators. Requests depend only on `heapRoom`. */
 export interface ServerHostState {
   listeners(): readonly ListenerState[];
   stateDirectory(): StateDirectoryState;
   process(): ServerProcessState;
+  /** Cheap enough to call for every registration. Default: the memory is not limited. */
+  readonly heapRoom?: HeapRoom;
   /** Finished calls on the gRPC port since the start. */
   finishedCalls(): readonly FinishedCallCount[];
   /** Counts DNS responses since startup, by response code (`NOERROR`, `NXDOMAIN`...). */

@@ -12,6 +12,9 @@ import {
   wallMillis,
 } from "../shared/wire/shape.ts";
 
+/** The name of the usage entry for the heap that live data takes, in MiB. */
+export const HEAP_USAGE = "heap-mib";
+
 const LISTENER = message<wire.Listener>()({ tls: flag });
 
 const STATE_DIRECTORY = message<wire.StateDirectory>()({ freeBytes: count, totalBytes: count });

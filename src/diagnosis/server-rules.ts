@@ -1,5 +1,5 @@
 import type { ServerStatusResponse } from "../api/control-plane-api.ts";
-import type { ServerProcessState } from "../api/server.ts";
+import { HEAP_USAGE, type ServerProcessState } from "../api/server.ts";
 import { formatDuration } from "../shared/core/duration-text.ts";
 import { withoutPort } from "../shared/core/host-port.ts";
 import { isThisMachine } from "../shared/core/loopback.ts";
@@ -108,6 +108,7 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
       if (usage.length === 0) return undefined;
       return usage
         .filter(({ used, limit }) => used >= limit * NEAR_LIMIT_SHARE)
+        .filter(({ name, used, limit }) => name !== HEAP_USAGE || used < limit)
         .map(({ name, used, limit }) => ({
           subject: name,
           // A full table of recently removed instances (`fences`) drops its oldest entry and rejects nothing, so it is
@@ -207,6 +208,22 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
     ),
   },
   {
+    id: "memory-full",
+    severity: "error",
+    title: "A replica is nearly out of memory, so the cluster refuses additional instances",
+    why: "Registered instances are still served, and one that leaves can be replaced. A deployment that starts new instances first is blocked.",
+    alarm: { forMs: 10_000, isOwn: true },
+    find: ofProcess((process, { usage, replicaId }) =>
+      usage
+        .filter(({ name, used, limit }) => name === HEAP_USAGE && used >= limit)
+        .map(({ used, limit }) => ({
+          subject: `server ${replicaId}`,
+          what: `The replica's live data takes ${used} MiB of heap memory. Additional instances are refused from ${limit} MiB.`,
+          fix: moreHeap(process),
+        })),
+    ),
+  },
+  {
     id: "heap-near-limit",
     severity: "warning",
     title: "The control plane's heap is nearly full (80 %, error: 95 %)",
@@ -216,10 +233,7 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
         subject: `server ${replicaId}`,
         severity: heapUsedBytes > heapLimitBytes * HEAP_ERROR ? "error" : "warning",
         what: `The replica uses ${inMib(heapUsedBytes)} of ${inMib(heapLimitBytes)} of heap memory.`,
-        fix:
-          containerLimitBytes > 0
-            ? `docker update --memory ${Math.ceil((2 * containerLimitBytes) / MIB)}m CONTAINER    # the container's limit of ${inMib(containerLimitBytes)} restricts the heap. With Helm, raise server.resources.limits.memory; with systemd, MemoryMax and MemoryHigh`
-            : `NODE_OPTIONS=--max-old-space-size=${Math.ceil((2 * heapLimitBytes) / MIB)} weir server`,
+        fix: moreHeap({ heapLimitBytes, containerLimitBytes }),
       })),
     ),
   },
@@ -244,6 +258,15 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
   },
 ];
 
+function moreHeap({
+  heapLimitBytes,
+  containerLimitBytes,
+}: Pick<ServerProcessState, "heapLimitBytes" | "containerLimitBytes">): string {
+  return containerLimitBytes > 0
+    ? `docker update --memory ${Math.ceil((2 * containerLimitBytes) / MIB)}m CONTAINER    # the container's limit of ${inMib(containerLimitBytes)} restricts the heap. With Helm, raise server.resources.limits.memory; with systemd, MemoryMax and MemoryHigh`
+    : `NODE_OPTIONS=--max-old-space-size=${Math.ceil((2 * heapLimitBytes) / MIB)} weir server`;
+}
+
 /** Whether a problem is that the NATS resource store is unwritable or was replaced. Other rules report both. */
 function isOfNats(what: string, store: ServerStatusResponse["policyStore"]): boolean {
   return (
@@ -260,6 +283,7 @@ const LIMIT_FIXES: Readonly<Record<string, string>> = {
   watches: "agents    # stop the agents and watches that are not needed",
   sessions:
     "health    # one agent can register many instances in one session: see the agent's instances setting",
+  [HEAP_USAGE]: "health    # give the replica more memory: see docs/reference/sizing.md",
   fences:
     "services    # fences record recently removed instances, so look for an instance in a crash loop",
 };

@@ -84,6 +84,13 @@ export class ClusterMembers {
     return this.list().every((one) => one.state === "left" || !isSilent(one) || isLongSilent(one));
   }
 
+  /** A live peer that is nearly out of memory. */
+  get lowOnMemoryId(): string | undefined {
+    const members = this.membership.members(this.#clock.nowMs());
+    return members.find(({ state, flags }) => state === "alive" && flags.isLowOnMemory)?.origin
+      .replicaId;
+  }
+
   get hearsAny(): boolean {
     return !this.membership.isIsolated && this.list().some(({ state }) => state === "alive");
   }

@@ -83,6 +83,7 @@ export interface ClusterContext {
   readonly store: Pick<RegistryStore, "peerCopies">;
   /** Whether this replica has the resources that a client has seen. */
   readonly hasResources: (seen: OriginPosition) => boolean;
+  readonly isLowOnMemory: () => boolean;
   /** The state that the previous run saved. */
   readonly loaded: Pick<LoadedState, "header" | "peerCopies" | "journal">;
 }
@@ -148,7 +149,7 @@ export class Cluster {
       clock,
       clusterClock,
       log,
-      flags,
+      flags: () => (context.isLowOnMemory() ? { ...flags(), isLowOnMemory: true } : flags()),
       origin: self,
       streams: () => this.#duties?.streams(),
       registry: registry.records,

@@ -17,6 +17,7 @@ import { AttachSessions } from "../../registry/attach-sessions.ts";
 import { type PeerContact, STANDALONE_CONTACT } from "../../registry/contact.ts";
 import type { PeerReachability } from "../../registry/core/registry-options.ts";
 import { JournaledRegistry } from "../../registry/journaled-registry.ts";
+import { MemoryAdmission } from "../../registry/memory-admission.ts";
 import { Renewals } from "../../registry/renewals.ts";
 import type { LoadedState, RegistryStore } from "../../registry/store/registry-store.ts";
 import { Cluster, type ClusterOptions } from "../../replication/cluster.ts";
@@ -123,7 +124,10 @@ export function assembleReplica(
   const sharedClock = clusterClock(clock, () => members.clockOffsetsMs);
   const self = { replicaId, epoch };
   const asksUnowned = options.cluster?.prober !== undefined;
-  const rules = { self, asksUnowned, retentionMs, recoversUntilMs: settlesAtMs };
+  const isLowOnMemory = (): boolean => options.host.heapRoom?.isLow === true;
+  const memory = new MemoryAdmission(() => (isLowOnMemory() ? replicaId : members.lowOnMemoryId));
+  const memoryRefusal = (): string | undefined => memory.refusal();
+  const rules = { self, asksUnowned, retentionMs, memoryRefusal, recoversUntilMs: settlesAtMs };
   const known = options.cluster && { others: othersIn(() => cluster) };
   const registry = new JournaledRegistry({ ...rules, ...known, clock: sharedClock, log, store });
   const reconnectedAtMs = clock.nowMs() + (options.settleAfterMs ?? DEFAULT_SETTLE_AFTER_MS);
@@ -138,12 +142,19 @@ export function assembleReplica(
     hasSeenPosition(options.resourceStore, seen);
   const cluster: Cluster | undefined =
     options.cluster &&
-    new Cluster(options.cluster, { ...deps, store, hasResources, clusterClock: sharedClock });
+    new Cluster(options.cluster, {
+      ...deps,
+      store,
+      hasResources,
+      isLowOnMemory,
+      clusterClock: sharedClock,
+    });
   // Discovery must observe after the cluster, so that it publishes changes that the cluster adds at a batch's end.
   registry.observe(discovery);
   if (cluster !== undefined) registry.observe(partitionRepublisher(registry.records, discovery));
   const events = new MeshEvents(clock);
   registry.observe(events);
+  registry.observe(memory);
   const others = othersOf(options, cluster);
   const contact: PeerContact = cluster?.contact ?? STANDALONE_CONTACT;
   const turnover = newTurnover(options, epoch, others.peers);

@@ -127,7 +127,9 @@ export function checkRegistryLimits(
   limits: RegistryLimits,
   key: ServiceKey,
   service: RegisteredService | undefined,
+  memoryRefusal?: string,
 ): RegisterRefusal | undefined {
+  if (memoryRefusal !== undefined) return limit("memory", memoryRefusal);
   const { maxInstances, maxInstancesPerService, maxServices } = limits;
   const count = service?.records.size ?? 0;
   if (registry.instanceCount >= maxInstances) {

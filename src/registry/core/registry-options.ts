@@ -15,6 +15,8 @@ export interface RegistryOptions {
   /** The current run of this replica, which owns the registrations made here. */
   readonly self: ReplicaRun;
   readonly limits?: RegistryLimits;
+  /** Returns why memory allows no further instance, if that is the case. */
+  readonly memoryRefusal?: () => string | undefined;
   /**
    * The end of the recovery period after a restart, in monotonic time. Until then, clients' claims of earlier
    * registration are trusted, and their leases do not expire.

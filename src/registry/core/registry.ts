@@ -83,6 +83,7 @@ export class Registry {
   readonly dates: RegistrationTimes;
   #self: ReplicaRun;
   readonly #limits: RegistryLimits;
+  readonly #memoryRefusal: RegistryOptions["memoryRefusal"];
   readonly #recoversUntilMs: number;
   readonly asksUnowned: boolean;
   /** How long tombstones and empty services are kept. */
@@ -98,6 +99,7 @@ export class Registry {
     this.tombstones = this.#table.tombstones;
     this.#self = options.self;
     this.#limits = options.limits ?? DEFAULT_REGISTRY_LIMITS;
+    this.#memoryRefusal = options.memoryRefusal;
     this.#recoversUntilMs = options.recoversUntilMs ?? Number.NEGATIVE_INFINITY;
     this.dates = new RegistrationTimes(this.hlc, options);
     this.asksUnowned = options.asksUnowned ?? false;
@@ -146,7 +148,7 @@ export class Registry {
       findRegisterConflict({ key, instance, registrationId, state, firstHlc }) ??
       this.dates.refusalOf(input, known, time) ??
       (record === undefined
-        ? checkRegistryLimits(this.#table, this.#limits, key, service)
+        ? checkRegistryLimits(this.#table, this.#limits, key, service, this.#memoryRefusal?.())
         : undefined);
     if (refusal !== undefined) return refusal;
 

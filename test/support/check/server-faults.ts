@@ -110,6 +110,18 @@ export const SERVER_FAULT_CASES: readonly CheckFaultCase[] = [
     mends: /top/,
   },
   {
+    id: "limit-near",
+    change: withServer({ usage: [{ name: "heap-mib", used: 600, limit: 716 }] }),
+    says: /600 of 716 heap-mib/,
+    mends: /more memory/,
+  },
+  {
+    id: "memory-full",
+    change: withServer({ usage: [{ name: "heap-mib", used: 720, limit: 716 }] }),
+    says: /720 MiB .* from 716 MiB/,
+    mends: /--max-old-space-size=\d+/,
+  },
+  {
     id: "heap-near-limit",
     change: withProcessState({ heapUsedBytes: 9e8 }),
     says: /858 MiB of 954 MiB/,

@@ -4,6 +4,7 @@ import type {
   ServerResources,
   ServerStatus,
 } from "../../../api/registry-service.ts";
+import { HEAP_USAGE } from "../../../api/server.ts";
 import type { ServerHostState } from "../../../api/server-host.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { AgentState, AgentView } from "../../../discovery/watch/agent-views.ts";
@@ -22,6 +23,7 @@ import type { CaExpiryStatus } from "../../../shared/core/trust.ts";
 import type { FinishedCallCount } from "../../../shared/grpc/server/finished-calls.ts";
 import type { Authorizer } from "../../../shared/listener/authorizer.ts";
 import type { PolicyStoreState } from "../../../shared/nats/policy-store.ts";
+import type { HeapRoom } from "../../../shared/process/heap-room.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import type { MeshEvents } from "../events/mesh-events.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
@@ -202,7 +204,7 @@ export class AdminViews {
   }
 
   #usage(): ServerResources["usage"] {
-    const { replica, watches, xds } = this.#parts;
+    const { replica, watches, xds, host } = this.#parts;
     const { services, instanceCount, tombstones } = replica.registry;
     const { maxInstances, maxServices } = DEFAULT_REGISTRY_LIMITS;
     return [
@@ -212,6 +214,17 @@ export class AdminViews {
       { name: "xds-streams", used: xds.size, limit: MAX_XDS_STREAMS },
       { name: "sessions", used: replica.sessions.size, limit: MAX_SESSIONS },
       { name: "fences", used: tombstones.size, limit: MAX_TOMBSTONES },
+      ...(host.heapRoom ? [heapUsageOf(host.heapRoom)] : []),
     ];
   }
+}
+
+function heapUsageOf({
+  liveBytes,
+  usableBytes,
+  isLow,
+}: HeapRoom): ServerResources["usage"][number] {
+  const limit = Math.ceil(usableBytes / 2 ** 20);
+  const used = Math.floor(liveBytes / 2 ** 20);
+  return { name: HEAP_USAGE, used: isLow ? Math.max(used, limit) : used, limit };
 }

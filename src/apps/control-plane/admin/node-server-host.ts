@@ -11,6 +11,7 @@ import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { FinishedCallCount } from "../../../shared/grpc/server/finished-calls.ts";
 import type { AdmissionQueues } from "../../../shared/listener/admission.ts";
 import { readHeapLimit } from "../../../shared/process/heap-limit.ts";
+import { HeapRoomMeter } from "../../../shared/process/heap-room.ts";
 import { countOpenFiles, openFilesLimit } from "../../../shared/process/open-files.ts";
 import type { ServerCertificates } from "../../../shared/tls/certificates.ts";
 
@@ -33,6 +34,7 @@ export interface ServerDiagnosticSources {
 
 /** Reports the state of this process and its machine. Measures the event loop's lag until `stop`. */
 export class NodeServerHost implements ServerHostState {
+  readonly heapRoom = new HeapRoomMeter();
   readonly #stateDir: string | undefined;
   readonly #lag = new LagMeter();
   readonly #listeners: ListenerState[] = [];
@@ -89,6 +91,7 @@ export class NodeServerHost implements ServerHostState {
 
   stop(): void {
     this.#lag.stop();
+    this.heapRoom.stop();
   }
 }
 

@@ -317,8 +317,9 @@ export interface FrozenScope {
 /** The usage of one server limit. */
 export interface Usage {
   /**
-   * The limited item: `instances`, `services`, `watches`, `sessions` or `fences`. A fence is a record that prevents a
-   * removed registration from returning.
+   * The limited item: `instances`, `services`, `watches`, `sessions`, `fences` or `heap-mib`. A fence is a record that
+   * prevents a removed registration from returning. `heap-mib` is the heap that live data takes, in MiB; at its limit, the
+   * server rejects additional instances.
    */
   name: string;
   /** The current number of items. */
