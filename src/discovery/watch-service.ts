@@ -11,8 +11,10 @@ import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 import type { EndpointList } from "./core/endpoint-list.ts";
 import type { EndpointListAck, InFlightReport, ResourceAck, ResumeToken } from "./core/update.ts";
 
-/** One version of a service in simple mode. Watchers without a filter receive the same object. */
+/** One version of a service in simple mode. Watchers with the same filter receive the same object. */
 export interface ServiceList extends EndpointList {
+  /** The same object in successive lists for one filter, which have most endpoints in common. */
+  readonly series?: object;
   readonly namespace: string;
   readonly service: string;
   readonly version: number;

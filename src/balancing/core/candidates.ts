@@ -1,9 +1,12 @@
+import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { EJECTED_PENALTY, endpointRank, ORDINARY_RANK, UNUSABLE_RANK } from "./endpoint-class.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import { priorityShares } from "./priority-shares.ts";
 
 /** What the selection knows about an endpoint. */
-export type Candidate = Pick<EndpointLoad, "endpoint" | "health">;
+interface Candidate extends Pick<EndpointLoad, "health"> {
+  readonly endpoint: Pick<Endpoint, "priority" | "weight" | "state">;
+}
 
 /** Endpoints of one priority that get requests. */
 export interface PriorityLevel<T extends Candidate = EndpointLoad> {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { anEndpoint } from "../../../test/support/client/endpoint-updates.ts";
 import type { EndpointState } from "../../shared/core/endpoint.ts";
-import { endpointListOf } from "./endpoint-list.ts";
+import { endpointListOf, listEntryOf } from "./endpoint-list.ts";
 
 /** Builds an endpoint list from words of the form `STATE[:WEIGHT[:PRIORITY]]`. The ids are a, b, c and so on. */
 function listOf(words: string) {
@@ -12,7 +12,7 @@ function listOf(words: string) {
       priority: +priority,
     };
   });
-  const { endpoints, backups } = endpointListOf(all);
+  const { endpoints, backups } = endpointListOf(all.map(listEntryOf));
   return [
     endpoints.map(({ id, weight }) => `${id}${weight}`).join(" "),
     backups.map(({ id }) => id).join(""),

@@ -1,11 +1,6 @@
 /** Server-side endpoint selection for clients in simple mode. */
-import {
-  type Candidate,
-  isUsable,
-  type PriorityLevel,
-  selectLevels,
-} from "../../balancing/core/candidates.ts";
-import { SERVING } from "../../balancing/core/endpoint-health.ts";
+import { isUsable, selectLevels } from "../../balancing/core/candidates.ts";
+import { type EndpointHealth, SERVING } from "../../balancing/core/endpoint-health.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { withWeight } from "./weighted-endpoint.ts";
 
@@ -22,43 +17,50 @@ export interface EndpointList {
   readonly backups: readonly Endpoint[];
 }
 
+/** An endpoint with a copy of what the selection reads. Reading that from a registry's endpoint takes ten times as long. */
+export function listEntryOf(listed: Endpoint): ListEntry {
+  const { priority, weight, state } = listed;
+  return { listed, endpoint: { priority, weight, state }, health: SERVING };
+}
+
+export interface ListEntry {
+  readonly listed: Endpoint;
+  readonly endpoint: Pick<Endpoint, "priority" | "weight" | "state">;
+  readonly health: EndpointHealth;
+}
+
 /** Selects endpoints as agents do, but avoids suspect endpoints, because a simple client cannot eject dead ones. */
-export function endpointListOf(all: readonly Endpoint[]): EndpointList {
-  const loads = all.map((endpoint) => ({ endpoint, health: SERVING }));
-  const levels = selectLevels(loads);
-  const endpoints = ([] as Endpoint[]).concat(
-    ...levels.map((level) => weighted(level, levels.length > 1)),
-  );
-  if (endpoints.length === all.length) return { endpoints, backups: [] };
-  const chosen = new Set(endpoints.map(({ id }) => id));
-  const backups = loads
-    .filter((load) => isUsable(load) && !chosen.has(load.endpoint.id))
-    .map(({ endpoint }) => endpoint)
-    .sort((a, b) => a.priority - b.priority || Number(isSuspect(a)) - Number(isSuspect(b)));
-  return { endpoints, backups };
+export function endpointListOf(all: readonly ListEntry[]): EndpointList {
+  const levels = selectLevels(all);
+  const endpoints: Endpoint[] = [];
+  const backups: ListEntry[] = [];
+  for (const { loads, share } of levels) {
+    const trusted = loads.filter((entry) => !isSuspect(entry));
+    const isEnough = trusted.length > 0 && MAX_LOAD_FACTOR * weightOf(trusted) >= weightOf(loads);
+    const chosen = isEnough ? trusted : loads;
+    if (isEnough) backups.push(...loads.filter(isSuspect));
+    // If other priorities also get requests, the weights must also express this priority's share.
+    const factor = levels.length > 1 ? (FULL_WEIGHT * share) / weightOf(chosen) : 1;
+    for (const { listed, endpoint } of chosen) {
+      const weight = Math.max(1, Math.round(factor * endpoint.weight));
+      endpoints.push(weight === endpoint.weight ? listed : withWeight(listed, weight));
+    }
+  }
+  const isIdle = ({ endpoint }: ListEntry): boolean =>
+    !levels.some(({ priority }) => priority === endpoint.priority);
+  const ordered = [...backups, ...all.filter(isIdle)]
+    .filter(isUsable)
+    .sort(
+      (a, b) =>
+        a.endpoint.priority - b.endpoint.priority || Number(isSuspect(a)) - Number(isSuspect(b)),
+    );
+  return { endpoints, backups: ordered.map(({ listed }) => listed) };
 }
 
-/**
- * Weights the endpoints of one priority.
- * @param isShared whether other priorities also get requests, so that the weights must also express this priority's
- * share
- */
-function weighted({ loads, share }: PriorityLevel<Candidate>, isShared: boolean): Endpoint[] {
-  const all = loads.map(({ endpoint }) => endpoint);
-  const unsuspected = all.filter((endpoint) => !isSuspect(endpoint));
-  const isEnough =
-    unsuspected.length > 0 && MAX_LOAD_FACTOR * weightOf(unsuspected) >= weightOf(all);
-  const chosen = isEnough ? unsuspected : all;
-  const factor = isShared ? (FULL_WEIGHT * share) / weightOf(chosen) : 1;
-  return chosen.map((endpoint) =>
-    withWeight(endpoint, Math.max(1, Math.round(factor * endpoint.weight))),
-  );
+function isSuspect({ endpoint }: ListEntry): boolean {
+  return endpoint.state === "suspect";
 }
 
-function isSuspect({ state }: Endpoint): boolean {
-  return state === "suspect";
-}
-
-function weightOf(endpoints: readonly Endpoint[]): number {
-  return endpoints.reduce((sum, { weight }) => sum + weight, 0);
+function weightOf(entries: readonly ListEntry[]): number {
+  return entries.reduce((sum, { endpoint }) => sum + endpoint.weight, 0);
 }

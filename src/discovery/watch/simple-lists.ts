@@ -1,7 +1,7 @@
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { hasMetadata } from "../../shared/core/has-metadata.ts";
 import type { Metadata } from "../../shared/core/instance.ts";
-import { endpointListOf } from "../core/endpoint-list.ts";
+import { endpointListOf, type ListEntry, listEntryOf } from "../core/endpoint-list.ts";
 import type { ServiceView } from "../core/service-view.ts";
 import type { ServiceList } from "../watch-service.ts";
 
@@ -18,7 +18,7 @@ const GATHERING = { minEndpoints: 256, endpointsPerMs: 10, maxMs: 1_000 };
 interface Selection {
   list: ServiceList;
   /** The endpoints that match the filter, ordered by id. */
-  readonly matching: readonly Endpoint[];
+  readonly matching: readonly ListEntry[];
   /** When a watcher first found the list outdated. */
   outdatedAtMs: number | undefined;
 }
@@ -78,28 +78,35 @@ export class SimpleLists {
     const view = this.#view;
     const { namespace, service, version } = view;
     const matching = this.#matching(wanted, former);
-    const list = { namespace, service, version, ...endpointListOf(matching) };
+    const list = {
+      namespace,
+      service,
+      version,
+      series: former?.list.series ?? {},
+      ...endpointListOf(matching),
+    };
     return { list, matching, outdatedAtMs: undefined };
   }
 
   /** Reads only the changes since the former list, so that a filter costs what it selects. */
-  #matching(wanted: Metadata | undefined, former: Selection | undefined): Endpoint[] {
+  #matching(wanted: Metadata | undefined, former: Selection | undefined): ListEntry[] {
     const view = this.#view;
     const matches = ({ metadata }: Endpoint): boolean => !wanted || hasMetadata(metadata, wanted);
-    if (!former || !view.canDeltaFrom(former.list.version)) return view.endpoints().filter(matches);
+    if (!former || !view.canDeltaFrom(former.list.version))
+      return view.endpoints().filter(matches).map(listEntryOf);
     const { upserts, removals } = view.delta(former.list.version, true);
     const changed = [...removals, ...upserts].map(({ id }) => id).sort();
     const before = former.matching;
-    const matching: Endpoint[] = [];
+    const matching: ListEntry[] = [];
     let from = 0;
     const copyUpTo = (end: number): void => {
-      for (; from < end; from++) matching.push(before[from] as Endpoint);
+      for (; from < end; from++) matching.push(before[from] as ListEntry);
     };
     for (const id of changed) {
       copyUpTo(firstFrom(before, id));
-      if (before[from]?.id === id) from++;
+      if (before[from]?.listed.id === id) from++;
       const endpoint = view.get(id);
-      if (endpoint && matches(endpoint)) matching.push(endpoint);
+      if (endpoint && matches(endpoint)) matching.push(listEntryOf(endpoint));
     }
     copyUpTo(before.length);
     return matching;
@@ -115,11 +122,11 @@ function sizeOf({ endpoints, backups }: ServiceList): number {
 }
 
 /** Returns the index of the first endpoint whose id is not less than the given one. */
-function firstFrom(endpoints: readonly Endpoint[], id: string): number {
-  let [low, high] = [0, endpoints.length];
+function firstFrom(entries: readonly ListEntry[], id: string): number {
+  let [low, high] = [0, entries.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((endpoints[middle] as Endpoint).id < id) low = middle + 1;
+    if ((entries[middle] as ListEntry).listed.id < id) low = middle + 1;
     else high = middle;
   }
   return low;

@@ -4,6 +4,7 @@ import {
   OriginPosition as PositionMessage,
   type SimpleMode,
 } from "../../gen/weir/v1/discovery.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { Metadata } from "../../shared/core/instance.ts";
 import { MAX_VECTOR_ENTRIES, type OriginPosition } from "../../shared/core/version-vector.ts";
 import { invalidArgument } from "../../shared/core/violations.ts";
@@ -21,65 +22,69 @@ const CURSOR = 50;
 /** The first byte of a cursor. Length-delimited positions follow, except from a standalone replica. */
 const CURSOR_FORMAT = 1;
 
-const encoded = new WeakMap<ServiceList, { readonly cursor: Buffer; readonly frame: Buffer }>();
+interface EncodedList {
+  /** The `endpoints` fields. Endpoint `i` takes the bytes from `offsets[i]` to `offsets[i + 1]`. */
+  readonly bytes: Uint8Array;
+  readonly offsets: readonly number[];
+  readonly list: ServiceList;
+  readonly cursor: Buffer;
+  readonly frame: Buffer;
+}
+
+/** The latest list of each series. */
+const encoded = new WeakMap<object, EncodedList>();
 
 /** Encodes a whole `WatchResponse`. Watchers that are served together have the same cursor, and share the bytes. */
 export function encodeList(list: ServiceList, positions: readonly OriginPosition[]): Buffer {
   const writer = new BinaryWriter().uint32(CURSOR).fork().uint32(CURSOR_FORMAT);
   for (const position of positions) encodePosition(position, writer.fork()).join();
   const cursor = asBuffer(writer.join().finish());
-  const known = encoded.get(list);
-  if (known?.cursor.equals(cursor)) return known.frame;
-  const frame = frameOf(list, cursor);
-  encoded.set(list, { cursor, frame });
-  return frame;
-}
+  const former = encoded.get(list.series ?? list);
+  if (former?.list === list && former.cursor.equals(cursor)) return former.frame;
 
-/** Copies each part once, because a list can take megabytes. */
-function frameOf(list: ServiceList, cursor: Buffer): Buffer {
   const { namespace, service, version } = list;
   const empty = { endpoints: [], backups: [], cursor: Buffer.alloc(0) };
-  const head = EndpointList.encode({
-    namespace,
-    service,
-    version: BigInt(version),
-    ...empty,
-  }).finish();
-  const parts = list.endpoints.concat(list.backups).map(encodeEndpoint);
-  const size = parts.reduce(
-    (sum, { length }) => sum + fieldSizeOf(length),
-    head.length + cursor.length,
-  );
-  const frame = Buffer.allocUnsafe(fieldSizeOf(size));
-  let at = writeFieldHeader(frame, 0, WATCH_RESPONSE_LIST, size);
-  frame.set(head, at);
-  at += head.length;
-  parts.forEach((part, index) => {
-    at = writeFieldHeader(
-      frame,
-      at,
-      index < list.endpoints.length ? ENDPOINTS : BACKUPS,
-      part.length,
-    );
-    frame.set(part, at);
-    at += part.length;
-  });
-  frame.set(cursor, at);
+  EndpointList.encode({ namespace, service, version: BigInt(version), ...empty }, writer);
+  const head = writer.finish();
+  const { parts, offsets } = partsOf(list.endpoints, former);
+  for (const endpoint of list.backups) writer.uint32(BACKUPS).bytes(encodeEndpoint(endpoint));
+  const tail = writer.raw(cursor).finish();
+  const size = offsets.at(-1) ?? 0;
+  const field = writer
+    .uint32(WATCH_RESPONSE_LIST)
+    .uint32(head.length + size + tail.length)
+    .finish();
+  const frame = Buffer.concat([field, head, ...parts, tail]);
+  const bytes = frame.subarray(field.length + head.length);
+  encoded.set(list.series ?? list, { list, cursor, frame, bytes, offsets });
   return frame;
 }
 
-function fieldSizeOf(length: number): number {
-  return 1 + Math.ceil((32 - Math.clz32(length | 1)) / 7) + length;
-}
-
-/** @returns the offset of the field's content */
-function writeFieldHeader(to: Buffer, offset: number, tag: number, length: number): number {
-  let at = offset;
-  to[at++] = tag;
-  let left = length;
-  for (; left > 127; left >>>= 7) to[at++] = (left & 127) | 128;
-  to[at++] = left;
-  return at;
+/** Takes runs of unchanged endpoints from the former list, so that only changed endpoints are read. */
+function partsOf(
+  endpoints: readonly Endpoint[],
+  former: EncodedList | undefined,
+): { parts: Uint8Array[]; offsets: number[] } {
+  const [parts, offsets]: [Uint8Array[], number[]] = [[], [0]];
+  const writer = new BinaryWriter();
+  const before = former?.list.endpoints ?? [];
+  let at = 0;
+  while (offsets.length <= endpoints.length) {
+    const endpoint = endpoints[offsets.length - 1] as Endpoint;
+    const size = offsets.at(-1) as number;
+    while (at < before.length && (before[at] as Endpoint).id < endpoint.id) at++;
+    if (former !== undefined && before[at] === endpoint) {
+      const from = former.offsets[at] as number;
+      while (at < before.length && before[at] === endpoints[offsets.length - 1])
+        offsets.push(size + (former.offsets[++at] as number) - from);
+      parts.push(former.bytes.subarray(from, former.offsets[at]));
+    } else {
+      const part = writer.uint32(ENDPOINTS).bytes(encodeEndpoint(endpoint)).finish();
+      parts.push(part);
+      offsets.push(size + part.length);
+    }
+  }
+  return { parts, offsets };
 }
 
 /** @throws MeshError INVALID_ARGUMENT for a cursor that no replica has sent */
