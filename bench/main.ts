@@ -31,6 +31,7 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   cost: async (options) => (await import("./cost/cost.ts")).cost(options),
   docker: async (options) => (await import("./docker/docker.ts")).docker(options),
   gateway: async (options) => (await import("./gateway/gateway.ts")).gateway(options),
+  gossip: async (options) => (await import("./gossip/gossip.ts")).gossip(options),
   join: async (options) => (await import("./mtls/join.ts")).joinFleet(options),
   kubernetes: async (options) => (await import("./kubernetes/kubernetes.ts")).kubernetes(options),
   library: async (options) => (await import("./library/library.ts")).library(options),
@@ -60,7 +61,7 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   xds: async (options) => (await import("./xds/xds.ts")).xds(options),
 };
 
-const COMPARING = ["cost", "join", "storm", "versus"];
+const COMPARING = ["cost", "gossip", "join", "storm", "versus"];
 
 const USAGE = `usage: npm run bench -- ${Object.keys(BENCHES).join("|")} [--json] [--quick | --long] [--rounds N] [--runs N] [--only PART] [--watchers N] [--beside COMMIT] [--seed N]`;
 

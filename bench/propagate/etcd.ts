@@ -11,6 +11,7 @@ const MEMBERS = 3;
 export interface Etcd {
   /** Client address of each member. */
   readonly addresses: readonly string[];
+  readonly members: readonly Server[];
   stop(): Promise<void>;
 }
 
@@ -53,5 +54,9 @@ export async function startEtcd(options: readonly string[]): Promise<Etcd> {
     await stop();
     throw error;
   }
-  return { addresses: members.map(({ client }) => client), stop };
+  return {
+    addresses: members.map(({ client }) => client),
+    members: await Promise.all(servers),
+    stop,
+  };
 }

@@ -17,7 +17,7 @@ export interface Session {
 
 /** Opens an Attach session, which ends with the stage. */
 export async function openSession(
-  stage: Stage,
+  stage: Pick<Stage, "onClose">,
   address: string,
   credentials: ChannelCredentials,
 ): Promise<Session> {

@@ -115,6 +115,10 @@ export class NatsServerProcess {
     await writeFile(join(this.#folder, "nats.conf"), text);
   }
 
+  get pid(): number {
+    return this.#process?.child.pid ?? 0;
+  }
+
   /** `SIGSTOP` freezes, `SIGCONT` wakes, `SIGHUP` reloads, `SIGUSR2` begins the lame duck mode. */
   signal(signal: "SIGSTOP" | "SIGCONT" | "SIGHUP" | "SIGUSR2"): void {
     this.#process?.child.kill(signal);
