@@ -191,3 +191,51 @@ test("an imported instance keeps its whole lease after a restart, and does not d
   clock.advance(10_000);
   expect(registry.records.find(aLeaseKey("a"))?.endpoint.state).not.toBe("healthy");
 });
+
+test("a crash does not apply a forgotten removal or drain to a later registration with the same id", async () => {
+  const [store, clock] = [new MemoryStore(), new FakeClock()];
+  const pass = async (seconds: number) => {
+    for (let left = seconds; left > 0; left--) {
+      clock.advance(1_000);
+      await nextTurn();
+    }
+  };
+  const { replica } = aControlPlane(clock, { store, retentionMs: 10_000 });
+  const manual = aRegisterInput({
+    id: "db",
+    registrationId: "" as never,
+    generation: 0,
+    leaseMs: 300_000,
+  });
+  await pass(2);
+  const { registrationId } = replica.register(manual).instance;
+  void replica.drain(aLeaseKey("db"), 0, new AbortController().signal);
+  await replica.deregister(aLeaseKey("db", registrationId));
+  await pass(40);
+  expect(replica.register(manual).instance.registrationId).toBe(registrationId);
+  await pass(2);
+  expect(store.snapshotCount).toBe(1);
+  const restored = aControlPlane(clock, { store }).replica.registry.find(aLeaseKey("db"));
+  expect(restored?.isDraining).toBe(false);
+});
+
+test("a crash during a compaction keeps an instance that the former journal had disowned", async () => {
+  const [store, clock] = [new MemoryStore(), new FakeClock()];
+  const plane = aControlPlane(clock, { store });
+  const inGeneration = (generation: number) => aRegisterInput({ id: "a", generation });
+  plane.replica.register(inGeneration(1));
+  clock.advance(1_000);
+  await nextTurn();
+  const { registry } = plane.replica;
+  registry.remove(registry.find(aLeaseKey("a")) as never, "expired", clock.wallMs());
+  clock.advance(1_000);
+  await nextTurn();
+  const former = [...store.journal];
+  expect(former.map(({ kind }) => kind)).toContain("disown");
+  plane.replica.register(inGeneration(2));
+  Object.assign(store, { isJournalLong: true });
+  clock.advance(1_000);
+  await nextTurn();
+  store.journal = former;
+  expect(aControlPlane(clock, { store }).replica.registry.instanceCount).toBe(1);
+});

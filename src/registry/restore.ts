@@ -5,6 +5,7 @@ import { hlcWallMs } from "./core/hlc.ts";
 import { LeaseGroup } from "./core/lease.ts";
 import type { InstanceRecord, RecordLeases } from "./core/record.ts";
 import type { Registry, RegistryTime } from "./core/registry.ts";
+import { rememberedOf, savedRecordsOf } from "./replay.ts";
 import {
   type DrainEntry,
   processFromDrainEntry,
@@ -50,42 +51,26 @@ export function restoreRegistry(
   { nowMs, wallMs }: RegistryTime,
   settlesAtMs: number,
 ): number {
-  const { header, journal } = loaded;
+  const { header } = loaded;
+  const { ends, drains } = rememberedOf(loaded);
   if (header !== undefined) registry.hlc.advance(header.hlc);
+  const savedAtWallMs = (loaded.journal.findLast((entry) => entry.kind === "copies") ?? header)
+    ?.savedAtWallMs;
   // Tombstones were timestamped by the previous run's clock, which may have been corrected since.
-  const time = { nowMs, wallMs: Math.min(wallMs, header?.savedAtWallMs ?? wallMs) };
+  const time = { nowMs, wallMs: Math.min(wallMs, savedAtWallMs ?? wallMs) };
   registry.forgetOld(time);
   // Apply tombstones first: the snapshot may still contain instances that the journal removed.
-  const ends = journal.flatMap((entry) => ("fence" in entry ? [entry.fence] : []));
-  for (const end of [...(header?.tombstones ?? []), ...ends]) {
+  for (const end of ends) {
     const ended = processFromSavedEnd(end);
     // The previous run kept this tombstone, so keep it even if a wrong clock makes it look expired.
     const then = { nowMs, wallMs: Math.min(time.wallMs, hlcWallMs(ended.end?.hlc ?? 0)) };
     registry.merge(end.serviceKey, end.instanceId, [ended], then);
   }
   const groups = restoreInstances(registry, savedRecordsOf(loaded), time, settlesAtMs);
-  for (const entry of journal)
-    if ("operatorRevision" in entry) restoreDecision(registry, entry, time);
+  for (const entry of drains) restoreDecision(registry, entry, time);
   for (const group of groups) registry.leases.add(group);
   for (const record of registry.unowned.group.members()) registry.suspect(record, time.nowMs);
   return registry.instanceCount;
-}
-
-/** Returns the instances that the last run owned. Of an instance's journal entries, only the latest counts. */
-function savedRecordsOf({ records, journal }: LoadedState): SnapshotRecord[] {
-  const keyOf = ({ instance: { namespace, service, id } }: SnapshotRecord): string =>
-    `${serviceKey(namespace, service)}/${id}`;
-  const latest = new Map<string, SnapshotRecord | undefined>();
-  for (const entry of journal) {
-    if (entry.kind === "register") latest.set(keyOf(entry.record), entry.record);
-    else if (entry.kind === "disown") latest.set(`${entry.service}/${entry.id}`, undefined);
-  }
-  // After a crash during a snapshot, that can be newer than the journal. Their versions then decide, if both have one.
-  const isKept = (record: SnapshotRecord): boolean =>
-    !latest.has(keyOf(record)) ||
-    (record.written !== undefined && latest.get(keyOf(record)) !== undefined);
-  const journaled = [...latest.values()].filter((one) => one !== undefined);
-  return [...journaled, ...(latest.size === 0 ? records : records.filter(isKept))];
 }
 
 /** @returns the lease groups of the restored instances, one per lease duration */

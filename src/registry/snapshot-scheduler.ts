@@ -45,6 +45,7 @@ export class SnapshotScheduler {
   readonly #writes = new SerialQueue();
   /** The epoch and the peers in the snapshot; `undefined` unless the snapshot and the journal together are complete. */
   #writtenHeader: string | undefined;
+  #writtenAtWallMs = 0;
   #cancel: () => void = () => undefined;
   #failure = "";
   #isStopped = false;
@@ -107,11 +108,12 @@ export class SnapshotScheduler {
     // Changes that arrive meanwhile wait for the next round, so that a round ends under any churn.
     let left = this.#unsaved.size;
     do {
-      if (this.#writtenHeader !== this.#header() || store.isJournalLong || copies?.isOutdated)
+      const isIncomplete = this.#writtenHeader !== this.#header() || this.#unsaved.hasOverflowed;
+      if (isIncomplete || store.isJournalLong || copies?.isOutdated)
         return await this.#writeSnapshot();
       const changes = this.#unsaved.take(CHANGES_PER_SLICE);
       const entries = [
-        ...changes.flatMap((one) => journalEntriesOf(registry.records, one)),
+        ...changes.flatMap((one) => journalEntriesOf(registry.records, one, this.#writtenAtWallMs)),
         ...(copies?.journalEntriesOf(changes.filter((one) => isOfCopy(registry.records, one))) ??
           []),
       ];
@@ -127,14 +129,16 @@ export class SnapshotScheduler {
   async #writeSnapshot(): Promise<void> {
     const { store, copies, clock } = this.#options;
     const { records } = this.#options.registry;
+    await store.beginSnapshot?.();
     this.#unsaved.clear();
     // The copies come first, because the snapshot drops the journal, which holds their changes too.
     await copies?.write();
     const [header, peers] = [this.#header(), this.#options.peers?.()];
+    this.#writtenAtWallMs = clock.wallMs();
     await store.writeSnapshot(snapshotRecords(records), {
       ...records.self,
       hlc: records.hlc.last,
-      savedAtWallMs: clock.wallMs(),
+      savedAtWallMs: this.#writtenAtWallMs,
       tombstones: toSavedTombstones(records),
       ...(peers && { peers }),
     });

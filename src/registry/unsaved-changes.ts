@@ -5,8 +5,13 @@ import type { RegistryObserver, StoredChange } from "./core/registry-listener.ts
 import { toSavedTombstone, toSnapshotRecord } from "./saved-states.ts";
 import type { JournalEntry } from "./store/registry-store.ts";
 
+/** Bounds the memory while the disk hangs. */
+const MAX_CHANGES = 100_000;
+
 /** The instances that have changed since they were last written. Their states are read when they are taken. */
 export class UnsavedChanges implements RegistryObserver {
+  /** Whether changes were dropped, so that only a snapshot can save them. */
+  hasOverflowed = false;
   #changes = new Map<string, StoredChange>();
 
   get size(): number {
@@ -14,6 +19,8 @@ export class UnsavedChanges implements RegistryObserver {
   }
 
   stored(change: StoredChange): void {
+    this.hasOverflowed ||= this.#changes.size >= MAX_CHANGES;
+    if (this.hasOverflowed) return;
     const key = `${change.service}/${change.id}`;
     const former = this.#changes.get(key);
     this.#changes.set(
@@ -25,6 +32,7 @@ export class UnsavedChanges implements RegistryObserver {
             wasOwn: former.wasOwn || change.wasOwn,
             wasForeign: former.wasForeign || change.wasForeign,
             hasNewEnds: former.hasNewEnds || change.hasNewEnds,
+            hasForgotten: former.hasForgotten || change.hasForgotten,
           },
     );
   }
@@ -40,20 +48,31 @@ export class UnsavedChanges implements RegistryObserver {
 
   clear(): void {
     this.#changes = new Map();
+    this.hasOverflowed = false;
   }
 }
 
-/** Returns the entries that bring the snapshot up to date with an instance. */
-export function journalEntriesOf(registry: Registry, change: StoredChange): JournalEntry[] {
-  const { service, id, wasOwn, hasNewEnds } = change;
+/** Returns the entries that bring a snapshot up to date with an instance. @param follows the snapshot's `savedAtWallMs` */
+export function journalEntriesOf(
+  registry: Registry,
+  change: StoredChange,
+  follows: number,
+): JournalEntry[] {
+  const { service, id, wasOwn, hasNewEnds, hasForgotten } = change;
   const record = recordOf(registry, service, id);
   const ended = hasNewEnds ? (record?.former ?? registry.stateOf(service, id)) : [];
   const entries = ended.flatMap((process): JournalEntry | [] => {
     const fence = toSavedTombstone(service, id, process);
     return fence === undefined ? [] : { kind: "supersede", fence };
   });
+  if (hasForgotten) {
+    const kept = registry
+      .stateOf(service, id)
+      .filter(({ end, decision }) => end !== undefined || decision.revision > 0);
+    entries.unshift({ kind: "forget", service, id, kept: kept.map((one) => one.registrationId) });
+  }
   if (record?.isOwn) entries.push({ kind: "register", record: toSnapshotRecord(registry, record) });
-  else if (wasOwn) entries.push({ kind: "disown", service, id });
+  else if (wasOwn) entries.push({ kind: "disown", service, id, follows });
   return entries;
 }
 

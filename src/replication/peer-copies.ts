@@ -123,10 +123,10 @@ export class PeerInstanceBackup implements SavedCopies {
       for (const entry of message?.type === "changes" ? message.entries : []) {
         const key = `${entry.service}/${entry.id}`;
         const former = latest.get(key);
-        latest.set(
-          key,
-          former ? { ...entry, state: joinStates(former.state, entry.state) } : entry,
-        );
+        // The registry restores tombstones itself, unless it had forgotten them.
+        const hasEnded = servedProcessOf(entry.state) === undefined;
+        if (hasEnded) latest.delete(key);
+        else latest.set(key, { ...entry, state: joinStates(former?.state ?? [], entry.state) });
       }
     }
     return [...latest.values()];

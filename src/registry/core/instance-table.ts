@@ -8,6 +8,7 @@ import {
 } from "./instance-state.ts";
 import {
   InstanceRecord,
+  MAX_FORMER_PROCESSES,
   type RecordLeases,
   type RegisteredService,
   sameDefaults,
@@ -38,7 +39,16 @@ export class InstanceTable {
   readonly #listener: RegistryListener;
 
   constructor(listener: RegistryListener, retentionMs: number) {
-    this.tombstones = new Tombstones(this.digest, retentionMs);
+    this.tombstones = new Tombstones(this.digest, retentionMs, ({ service, id }) =>
+      listener.stored?.({
+        service,
+        id,
+        wasOwn: false,
+        wasForeign: false,
+        hasNewEnds: false,
+        hasForgotten: true,
+      }),
+    );
     this.#listener = listener;
   }
 
@@ -60,7 +70,8 @@ export class InstanceTable {
       record.former.some((one, i) => one !== state[i + 1]) ||
       record.former.length + 1 < state.length;
     const [wasOwn, wasForeign] = [record?.isOwn === true, record?.isOwn === false];
-    this.#listener.stored?.({ service: key, id, wasOwn, wasForeign, hasNewEnds });
+    const hasForgotten = hasNewEnds && state.length >= MAX_FORMER_PROCESSES;
+    this.#listener.stored?.({ service: key, id, wasOwn, wasForeign, hasNewEnds, hasForgotten });
     if (isUpdate) {
       this.#update(record, process, state, groupFor(process, record) ?? record.group);
       return;

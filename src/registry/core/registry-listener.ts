@@ -11,6 +11,8 @@ export interface StoredChange {
   readonly wasForeign: boolean;
   /** Whether a process of the instance may have ended. */
   readonly hasNewEnds: boolean;
+  /** Whether an ended process may have been forgotten. Its registration id can then be used again. */
+  readonly hasForgotten?: boolean | undefined;
 }
 
 /** Receives the changes of a registry, synchronously and in order. */

@@ -39,7 +39,15 @@ export class Tombstones {
   #previousOffsetMs = Number.POSITIVE_INFINITY;
   #periodEndsAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(digest: TableDigest, retentionMs = DEFAULT_RETENTION_MS) {
+  readonly #forgotten: ((tombstone: Tombstone) => void) | undefined;
+
+  /** @param forgotten called for each tombstone that expires or is evicted */
+  constructor(
+    digest: TableDigest,
+    retentionMs = DEFAULT_RETENTION_MS,
+    forgotten?: (tombstone: Tombstone) => void,
+  ) {
+    this.#forgotten = forgotten;
     this.#retentionMs = retentionMs;
     this.#digest = digest;
   }
@@ -127,18 +135,22 @@ export class Tombstones {
       if (!isOlder(tombstone, this.#retentionMs)) continue;
       if (isOlder(tombstone, 2 * this.#retentionMs) && !this.#keptUntilMs.has(tombstone))
         this.#keptUntilMs.set(tombstone, nowMs + this.#retentionMs);
-      if (nowMs >= (this.#keptUntilMs.get(tombstone) ?? nowMs))
-        this.delete(tombstone.service, tombstone.id);
+      if (nowMs >= (this.#keptUntilMs.get(tombstone) ?? nowMs)) this.#forget(tombstone);
     }
   }
 
   /** Evicts the oldest tombstones in a batch, because finding a Map's first entry is slow after many deletions. */
   #makeRoom(kept: ReadonlyMap<string, Tombstone>, count: number): void {
     let dropped = 0;
-    for (const { service, id } of kept.values()) {
-      this.delete(service, id);
+    for (const tombstone of kept.values()) {
+      this.#forget(tombstone);
       if (++dropped >= count) return;
     }
+  }
+
+  #forget(tombstone: Tombstone): void {
+    this.delete(tombstone.service, tombstone.id);
+    this.#forgotten?.(tombstone);
   }
 
   *values(): Iterable<Tombstone> {

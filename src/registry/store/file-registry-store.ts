@@ -56,6 +56,8 @@ class FileRegistryStore implements RegistryStore {
   readonly #unlock: () => void;
   readonly #snapshots = new SerialQueue();
   #snapshotBytes = 0;
+  /** The last segment that the next snapshot replaces. */
+  #replaced: number | undefined;
 
   constructor(stateDir: string, unlock: () => void) {
     this.#path = join(stateDir, "snapshot");
@@ -101,13 +103,18 @@ class FileRegistryStore implements RegistryStore {
     return this.#journal.append(entry);
   }
 
+  async beginSnapshot(): Promise<void> {
+    this.#replaced = await this.#journal.startSegment();
+  }
+
   writeSnapshot(records: Iterable<SnapshotRecord>, header: SnapshotHeader): Promise<void> {
     return this.#snapshots.run(() => this.#write(records, header));
   }
 
   /** Writes a snapshot, and deletes the old journal segments. `records` is read lazily, so it includes their changes. */
   async #write(records: Iterable<SnapshotRecord>, header: SnapshotHeader): Promise<void> {
-    const last = await this.#journal.startSegment();
+    const last = this.#replaced ?? (await this.#journal.startSegment());
+    this.#replaced = undefined;
     await writeChecksummed(this.#path, SNAPSHOT_FILE, encodeSnapshot(records, header));
     this.#journal.dropThrough(last);
     const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;

@@ -57,8 +57,20 @@ export interface SnapshotHeader {
 export type JournalEntry =
   /** The state of an instance that this replica owns. */
   | { readonly kind: "register"; readonly record: SnapshotRecord }
-  /** The instance has ended, or another replica owns it. */
-  | { readonly kind: "disown"; readonly service: ServiceKey; readonly id: InstanceId }
+  /** The instance has ended, or another replica owns it. `follows` is the `savedAtWallMs` of the snapshot that the entry updates. */
+  | {
+      readonly kind: "disown";
+      readonly service: ServiceKey;
+      readonly id: InstanceId;
+      readonly follows: number;
+    }
+  /** The earlier ends and drains of the instance are void, except for those of the registrations in `kept`. */
+  | {
+      readonly kind: "forget";
+      readonly service: ServiceKey;
+      readonly id: InstanceId;
+      readonly kept: readonly RegistrationId[];
+    }
   /** The tombstone has the reason. Any end that is no confirmed removal has the kind `supersede`. */
   | { readonly kind: "deregister" | "evict" | "supersede"; readonly fence: SavedTombstone }
   /** Changes of other replicas' instances: a message of the replication protocol, in base64. */
@@ -102,6 +114,8 @@ export interface RegistryStore {
   readonly keepsNothing?: true;
   /** Whether the journal has outgrown the files that it updates, so that a new snapshot is worth its cost. Default: `false`. */
   readonly isJournalLong?: boolean;
+  /** Makes the next snapshot keep the entries that are appended from now on. Default: it keeps those after its own start. */
+  beginSnapshot?(): Promise<void>;
   /** Called once, before the first write. @throws MeshError STORAGE_FAILED when nothing can be read. */
   load(): LoadedState;
   /**
