@@ -106,7 +106,9 @@ export class PeerPulls {
   #beginComparison(peer: PeerSyncState, isLoad: boolean): PullSelection {
     const { registry, absence, clusterClock, positions } = this.#options;
     const narrows = peer.canNarrow === true && !absence.isOpen;
-    const endedAfterHlc = narrows ? registry.tombstones.keptAfterHlc(clusterClock.wallMs()) : 0;
+    // A first load takes all tombstones, because they decide which saved instances may be restored.
+    const endedAfterHlc =
+      narrows && !peer.isNew ? registry.tombstones.keptAfterHlc(clusterClock.wallMs()) : 0;
     const results = { known: [], nextSteps: [], hasNews: false, isSpreading: false };
     this.#comparisons.set(peer, { isLoad, isFirst: peer.isNew, endedAfterHlc, ...results });
     const narrowing = narrows ? { endedAfterHlc, positions: isLoad ? [] : positions() } : undefined;

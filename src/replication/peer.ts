@@ -114,6 +114,7 @@ export class PeerSyncState {
     this.canNarrow = capabilities.includes("narrow-repair");
     if (this.received.lag > 0) this.want("changes", nowMs);
     if (this.isNew && !this.catchUp.isUnderWay) this.want("differences", nowMs);
+    this.catchUp.wakeForNext();
   }
 
   echoMs(nowMs: number): number | undefined {

@@ -53,7 +53,7 @@ export class PullScheduler {
   /** Schedules a pull. If a session is running, the pull waits for its end. */
   schedulePull(kind: PullKind, dueMs: number): void {
     this.#dueMs.set(kind, Math.min(dueMs, this.#dueMs.get(kind) ?? dueMs));
-    this.#wakeForNext();
+    this.wakeForNext();
   }
 
   /** Cancels the running and the scheduled pulls, because the peer has restarted or left. */
@@ -71,10 +71,8 @@ export class PullScheduler {
       const dueMs = Math.max(this.#notBeforeMs, this.#dueMs.get(kind) ?? Number.POSITIVE_INFINITY);
       if (this.#running === undefined && nowMs >= dueMs) this.#begin(kind, plan(kind), nowMs);
     }
-    const session = this.#running?.session;
-    const requests = session?.takeRequests(nowMs) ?? [];
-    if (session === undefined) this.#wakeForNext();
-    else this.#wake(session.dueMs);
+    const requests = this.#running?.session.takeRequests(nowMs) ?? [];
+    this.wakeForNext();
     return requests;
   }
 
@@ -125,11 +123,13 @@ export class PullScheduler {
     if (this.#running === undefined) return;
     this.#slots.release(this.#running.isLoad);
     this.#running = undefined;
-    this.#wakeForNext();
+    this.wakeForNext();
   }
 
-  #wakeForNext(): void {
-    if (this.#running === undefined && this.#dueMs.size > 0)
+  /** Also call this when the peer is heard again, because no request is repeated to a silent peer. */
+  wakeForNext(): void {
+    if (this.#running !== undefined) this.#wake(this.#running.session.dueMs);
+    else if (this.#dueMs.size > 0)
       this.#wake(Math.max(this.#notBeforeMs, Math.min(...this.#dueMs.values())));
   }
 }
