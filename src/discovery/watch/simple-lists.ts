@@ -19,26 +19,27 @@ interface Selection {
   list: ServiceList;
   /** The endpoints that match the filter, ordered by id. */
   readonly matching: readonly ListEntry[];
-  /** When a watcher first found the list outdated. */
-  outdatedAtMs: number | undefined;
+  /** When a watcher first found the list outdated, and the filter's turn in the budget. Later lists of other filters do not move that. */
+  outdated: { readonly atMs: number; readonly turnAtMs: number } | undefined;
 }
 
 /** The lists of one service for watchers in simple mode. Each is built once for all its watchers, and for as many changes as possible. */
 export class SimpleLists {
   readonly #view: ServiceView;
+  readonly #watchers: { readonly size: number };
   readonly #selections = new Map<string, Selection>();
   /** The latest version that did more than add instances. */
   #urgentVersion = 0;
   #size: number;
   #busyUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(view: ServiceView) {
+  constructor(view: ServiceView, watchers: { readonly size: number }) {
+    this.#watchers = watchers;
     this.#view = view;
     this.#size = view.size;
   }
 
-  /** @param watcherCount no more filters than this can be in use */
-  changed(before: number, watcherCount: number): void {
+  changed(before: number): void {
     const view = this.#view;
     const delta = view.canDeltaFrom(before) ? view.delta(before, true) : undefined;
     const addedCount = view.size - this.#size;
@@ -46,7 +47,6 @@ export class SimpleLists {
       addedCount > 0 && delta?.upserts.length === addedCount && delta.removals.length === 0;
     if (!onlyAdds) this.#urgentVersion = view.version;
     this.#size = view.size;
-    if (this.#selections.size > watcherCount) this.#selections.clear();
   }
 
   /** Returns when a watcher that has the given version may get the next list. */
@@ -54,23 +54,26 @@ export class SimpleLists {
     const selection = this.#selections.get(keyOf(wanted));
     if (sentVersion < 0 || !selection || selection.list.version === this.#view.version)
       return nowMs;
-    selection.outdatedAtMs ??= nowMs;
+    selection.outdated ??= { atMs: nowMs, turnAtMs: this.#busyUntilMs - BURST_MS };
     const size = sizeOf(selection.list);
     const mayGather = sentVersion >= this.#urgentVersion && size >= GATHERING.minEndpoints;
     const gatherMs = mayGather ? Math.min(GATHERING.maxMs, size / GATHERING.endpointsPerMs) : 0;
-    return Math.max(selection.outdatedAtMs + gatherMs, this.#busyUntilMs - BURST_MS);
+    return Math.max(selection.outdated.atMs + gatherMs, selection.outdated.turnAtMs);
   }
 
-  /** Returns the current list, and counts it as sent to one watcher. */
-  take(wanted: Metadata | undefined, nowMs: number): ServiceList {
+  /** Returns the current list. It counts towards the budget unless it is the watcher's first, because reconnections must not delay removals. */
+  take(wanted: Metadata | undefined, sentVersion: number, nowMs: number): ServiceList {
+    // With more filters than watchers, some filters are no longer in use.
+    if (this.#selections.size > 2 * this.#watchers.size) this.#selections.clear();
     const key = keyOf(wanted);
     let selection = this.#selections.get(key);
     if (selection?.list.version !== this.#view.version) {
       selection = this.#select(wanted, selection);
       this.#selections.set(key, selection);
     }
-    this.#busyUntilMs =
-      Math.max(nowMs, this.#busyUntilMs) + sizeOf(selection.list) / ENDPOINTS_PER_MS;
+    if (sentVersion >= 0)
+      this.#busyUntilMs =
+        Math.max(nowMs, this.#busyUntilMs) + sizeOf(selection.list) / ENDPOINTS_PER_MS;
     return selection.list;
   }
 
@@ -85,7 +88,7 @@ export class SimpleLists {
       series: former?.list.series ?? {},
       ...endpointListOf(matching),
     };
-    return { list, matching, outdatedAtMs: undefined };
+    return { list, matching, outdated: undefined };
   }
 
   /** Reads only the changes since the former list, so that a filter costs what it selects. */

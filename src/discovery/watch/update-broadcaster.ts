@@ -193,7 +193,7 @@ export class UpdateBroadcaster {
       this.#sendListsAt(service, dueAtMs);
       return false;
     }
-    const list = service.lists.take(wanted, nowMs);
+    const list = service.lists.take(wanted, subscription.sentVersion, nowMs);
     subscription.busy ??= new Map();
     subscription.sentVersion = view.version;
     const bytes = USUAL_ENDPOINT_BYTES * (list.endpoints.length + list.backups.length);

@@ -41,7 +41,7 @@ export class WatchedService {
   }
 
   get lists(): SimpleLists {
-    this.#lists ??= new SimpleLists(this.view);
+    this.#lists ??= new SimpleLists(this.view, this.subscribers);
     return this.#lists;
   }
 
@@ -50,7 +50,7 @@ export class WatchedService {
     this.#record = undefined;
     this.#forget();
     if (this.view.version <= before) return;
-    this.#lists?.changed(before, this.subscribers.size);
+    this.#lists?.changed(before);
     // In-flight counts that agents reported during an earlier drain do not apply to this drain.
     for (const endpoint of this.view.drainedNow()) {
       for (const { watcher } of this.subscribers) watcher.forgetInFlight(this.view.key, endpoint);

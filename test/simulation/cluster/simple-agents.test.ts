@@ -194,3 +194,19 @@ test("lists that are updated from changes hold exactly the matching instances", 
     );
   }
 });
+
+test("neither other watchers nor their first lists hold back the removals of a filtered list", async () => {
+  const { cluster, one } = await settledPair();
+  const zone = new Map([["zone", "x"]]);
+  for (let n = 0; n < 2_000; n++) register(one, `<${n}>`, n < 20 ? zone : NO_METADATA);
+  await cluster.pass(1_000);
+  const agents = Array.from({ length: 60 }, () => simpleAgent(one));
+  const filtered = simpleAgent(one, undefined, zone);
+  for (let n = 0; n < 500; n++) simpleAgent(one).leave();
+  for (let n = 0; n < 20; n++) {
+    await one.replica.deregister(leaseOf(`<${n}>`));
+    await cluster.pass(50);
+    for (const agent of [...agents, filtered]) agent.applied();
+    if (n >= 5) expect(filtered.lists.at(-1)).not.toContain(`<${n - 5}>`);
+  }
+});
