@@ -1,9 +1,13 @@
 import { constants, PerformanceObserver } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import { readHeapLimit } from "./heap-limit.ts";
+import { collectAllGarbage } from "./v8-flags.ts";
 
 /** V8 aborts a process whose live objects stay above 80 % of the limit, once it spends most of its time collecting. */
 const USABLE_SHARE = 0.75;
+
+/** The pauses between forced collections grow, because each one stops the process. */
+const RECHECK_MS = { first: 5_000, max: 300_000 };
 
 /** How much of the heap that long-lived data may use is in use. */
 export interface HeapRoom {
@@ -24,7 +28,12 @@ export class HeapRoomMeter implements HeapRoom {
     if (!isFull) return;
     this.liveBytes = getHeapStatistics().used_heap_size;
     this.usableBytes = USABLE_SHARE * readHeapLimit().heapLimitBytes;
+    clearTimeout(this.#timer);
+    if (this.isLow) this.#timer = setTimeout(() => this.#recheck(), this.#recheckMs).unref();
+    else this.#recheckMs = RECHECK_MS.first;
   });
+  #timer: NodeJS.Timeout | undefined;
+  #recheckMs = RECHECK_MS.first;
 
   constructor() {
     this.#observer.observe({ type: "gc" });
@@ -36,5 +45,12 @@ export class HeapRoomMeter implements HeapRoom {
 
   stop(): void {
     this.#observer.disconnect();
+    clearTimeout(this.#timer);
+  }
+
+  /** A quiet process may not collect for a long time, and would keep reporting a peak that has passed. */
+  #recheck(): void {
+    this.#recheckMs = Math.min(2 * this.#recheckMs, RECHECK_MS.max);
+    collectAllGarbage("regular");
   }
 }

@@ -39,10 +39,11 @@ export function setHeapGrowth({ mayYoungGrow, oldPercent }: HeapGrowth): void {
   heapFlags = flags;
 }
 
-export function collectAllGarbage(): void {
+/** @param flavor `regular` takes a fraction of the time, but keeps caches and compiled code */
+export function collectAllGarbage(flavor: "last-resort" | "regular" = "last-resort"): void {
   tune("--expose-gc");
   const collect: ((options: object) => void) | undefined = runInNewContext("globalThis.gc");
-  collect?.({ type: "major", execution: "sync", flavor: "last-resort" });
+  collect?.({ type: "major", execution: "sync", flavor });
 }
 
 let hasLinearRegExp = false;
