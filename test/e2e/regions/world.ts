@@ -36,6 +36,8 @@ export class World {
   /** Every host of the run, including the retired hosts. */
   readonly hosts: Host[] = [];
   readonly retired = new Set<Host>();
+  /** When agents were last killed in each region, by the observer's clock. */
+  readonly agentsKilledAtMs = new Map<RegionName, number>();
   readonly callers: Caller[] = [];
   readonly load: Load;
   relay!: SupervisedTestProgram;

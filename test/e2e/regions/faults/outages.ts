@@ -99,6 +99,7 @@ async function inject(world: World, name: RegionName, kind: OutageKind): Promise
       return () => Promise.all(hosts.map((host) => host.startApplications()));
     case "agents-killed":
       await Promise.all(hosts.map(({ agent }) => agent.end("SIGKILL")));
+      world.agentsKilledAtMs.set(name, world.observer.nowMs());
       return () => Promise.all(hosts.map(({ agent }) => agent.start()));
     case "packets-dropped":
       return world.environment.network.silenceInstances(name);

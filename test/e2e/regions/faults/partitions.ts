@@ -61,6 +61,9 @@ function isolate(
   };
 }
 
+/** A drain waits 30 s for an agent that has vanished, whether or not its region is isolated. */
+const LOST_AGENT_MS = 32_000;
+
 /** Isolates a region, which meanwhile registers and drains instances. */
 export async function partition(
   world: World,
@@ -71,6 +74,8 @@ export async function partition(
   const { observer } = world;
   const [old] = world.hostsOf(name);
   await old.region.settled();
+  const killedAtMs = world.agentsKilledAtMs.get(name) ?? Number.NEGATIVE_INFINITY;
+  await delay(Math.max(0, killedAtMs + LOST_AGENT_MS - observer.nowMs()));
   observer.fault(
     "independence",
     `${isOneWay ? "one-way" : "full"} partition of ${name} for ${forMs} ms`,
