@@ -6,7 +6,7 @@ import type { Bus } from "../shared/nats/bus.ts";
 import type { ClusterSubjects } from "../shared/nats/core/subjects.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { BusRequestError } from "./core/bus-request-error.ts";
-import { listHeld, NO_SUMS } from "./core/differences.ts";
+import { BUCKETS_PER_STEP, listHeld, NO_SUMS } from "./core/differences.ts";
 import type {
   ChangeBatch,
   MissingSelection,
@@ -58,6 +58,8 @@ interface Comparison {
   readonly endedAfterHlc: number;
   /** The peer's positions at the first step. */
   known: readonly OriginPosition[];
+  /** The differing buckets that are not in `nextSteps` yet. */
+  buckets: number[];
   nextSteps: MissingSelection[];
   hasNews: boolean;
   /** Whether it updated known instances that the peer does not own. */
@@ -109,7 +111,7 @@ export class PeerPulls {
     // A first load takes all tombstones, because they decide which saved instances may be restored.
     const endedAfterHlc =
       narrows && !peer.isNew ? registry.tombstones.keptAfterHlc(clusterClock.wallMs()) : 0;
-    const results = { known: [], nextSteps: [], hasNews: false, isSpreading: false };
+    const results = { known: [], buckets: [], nextSteps: [], hasNews: false, isSpreading: false };
     this.#comparisons.set(peer, { isLoad, isFirst: peer.isNew, endedAfterHlc, ...results });
     const narrowing = narrows ? { endedAfterHlc, positions: isLoad ? [] : positions() } : undefined;
     const sums = absence.isOpen ? NO_SUMS : registry.tombstones.sumsAfter(endedAfterHlc);
@@ -166,8 +168,13 @@ export class PeerPulls {
     const { registry, recent, maxBytes } = this.#options;
     if (session.request.want.kind === "differences") {
       const { known, differing } = session;
-      const buckets = differing.filter((one) => comparison.isLoad || !recent.isAfter(one, known));
+      comparison.buckets = differing.filter(
+        (one) => comparison.isLoad || !recent.isAfter(one, known),
+      );
       comparison.known = known;
+    }
+    if (comparison.nextSteps.length === 0) {
+      const buckets = comparison.buckets.splice(0, BUCKETS_PER_STEP);
       comparison.nextSteps = listHeld(registry, buckets, maxBytes() / BYTES_PER_HASH);
     }
     const next = comparison.nextSteps.pop();

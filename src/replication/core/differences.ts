@@ -12,6 +12,12 @@ import type { RecentChanges } from "./recent-changes.ts";
 /** The checksums of a replica that has nothing. */
 export const NO_SUMS = new Int32Array(2 * BUCKET_COUNT);
 
+/** A larger table is sent in several steps, because selecting its states in one turn would hold the event loop. */
+const MAX_WHOLE_STATES = 20_000;
+
+/** These buckets hold about 30,000 instances in the largest table. */
+export const BUCKETS_PER_STEP = BUCKET_COUNT / 8;
+
 export interface Differences {
   readonly entries: readonly StateEntry[];
   /** The buckets of which the requester must list its states. */
@@ -31,8 +37,9 @@ export function differencesFrom(
     (bucket) =>
       !isBucketEqual(bucket, ours, theirs) && !recent.isAfter(bucket, narrowing?.positions ?? []),
   );
+  const isSmall = registry.instanceCount + registry.tombstones.size <= MAX_WHOLE_STATES;
   const isWhole = (bucket: number): boolean =>
-    narrowing === undefined || isBucketEqual(bucket, theirs, NO_SUMS);
+    narrowing === undefined || (isSmall && isBucketEqual(bucket, theirs, NO_SUMS));
   const hasAny = (bucket: number): boolean => !isBucketEqual(bucket, registry.digest.sums, NO_SUMS);
   return {
     entries: entriesIn(registry, unequal.filter(isWhole)),
