@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { decodeAlarms } from "../../src/apps/control-plane/alarms/shared-alarms.ts";
@@ -23,6 +23,7 @@ import { policyChange, policyRevisionsIn } from "../support/control-plane/policy
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import { WeirProcess } from "../support/programs/weir-process.ts";
+import { FakeCluster } from "../support/replication/fake-cluster.ts";
 import * as contents from "./fixtures/contents.ts";
 import { copyFixturesToFolder, fixturePath, readFolderFiles } from "./state-folder.ts";
 
@@ -81,6 +82,22 @@ describe("files written by earlier commits", () => {
       await store.close();
     },
   );
+
+  test("the journal written by commit 8f011f366 restores own instances and copies, without the removed ones", async () => {
+    const names = readdirSync(fixturePath("8f011f366"));
+    const store = openRegistryStore(
+      copyFixturesToFolder(...names.map((name) => `8f011f366/${name}`)),
+    );
+    const cluster = new FakeCluster();
+    cluster.clock.advance(60_000);
+    const { replica } = cluster.replica("a", "a", { store, settleAfterMs: 30_000 });
+    await cluster.pass(5_000, 250);
+    const ids = [...replica.registry.services.values()].flatMap(({ records }) =>
+      [...records.values()].map(({ id }) => id),
+    );
+    expect(ids.sort()).toEqual(["copied", "kept", "late-copy", "returned"]);
+    await store.close();
+  });
 
   test.each([
     ["83cab3b", []],

@@ -1,0 +1,58 @@
+import { promisify } from "node:util";
+import { credentials } from "@grpc/grpc-js";
+import { expect, onTestFinished, test } from "vitest";
+import { RegisterRequest, RegistryServiceClient } from "../../../src/gen/weir/v1/registry.ts";
+import { Instance } from "../../../src/gen/weir/v1/types.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+
+/** An instance with 3.6 KB of labels that no other instance shares. */
+function requestOf(n: number): RegisterRequest {
+  const labels = Array.from(
+    { length: 30 },
+    (_, i) => [`label-${i}`, `${n}-${i}-`.padEnd(110, "x")] as const,
+  );
+  const instance: Instance = {
+    ...Instance.decode(new Uint8Array()),
+    service: `s${n % 100}`,
+    id: `i-${n}`,
+    address: { target: { $case: "ip", value: "127.0.0.1" } },
+    ports: [{ name: "", port: 9, protocol: 0 }],
+    metadata: new Map(labels),
+    lease: { seconds: 300n, nanos: 0 },
+  };
+  return { ...RegisterRequest.decode(new Uint8Array()), instance };
+}
+
+test("a server that is nearly out of memory refuses additional instances, and keeps serving", async () => {
+  const [address, admin] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  const server = new WeirProcess(["server", "--listen", address, "--admin", admin], {
+    env: { NODE_OPTIONS: "--max-old-space-size=96" },
+  });
+  onTestFinished(async () => {
+    await server.end("SIGKILL");
+  });
+  await server.line(/the control plane is up/);
+  const client = new RegistryServiceClient(address, credentials.createInsecure());
+  onTestFinished(() => client.close());
+  const register = (n: number) => promisify(client.register).call(client, requestOf(n));
+  let [count, refusal] = [0, ""];
+  await Promise.all(
+    Array.from({ length: 8 }, async () => {
+      while (refusal === "")
+        await register(count++).catch((error: Error) => {
+          refusal = error.message;
+        });
+    }),
+  );
+  expect(refusal).toMatch(/RESOURCE_EXHAUSTED.*nearly out of memory/);
+  expect(count).toBeGreaterThan(1_000);
+  await register(0);
+  await waitUntil("the check reports it", async () => {
+    // A collection may have made a little room again.
+    for (let n = 0; n < 100; n++) await register(count++).catch(() => undefined);
+    return (await (await fetch(`http://${admin}/findings`)).text()).includes("memory-full");
+  });
+  expect(server.child.exitCode).toBeNull();
+});
