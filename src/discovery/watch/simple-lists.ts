@@ -5,7 +5,7 @@ import { endpointListOf, type ListEntry, listEntryOf } from "../core/endpoint-li
 import type { ServiceView } from "../core/service-view.ts";
 import type { ServiceList } from "../watch-service.ts";
 
-/** Each millisecond allows this many sent endpoints. The lists of one service then take about a third of a core at most. */
+/** Each millisecond allows this many sent endpoints, which is about 130 MB per second for one service. */
 const ENDPOINTS_PER_MS = 1_000;
 
 /** Lists go out without any wait while they are no further than this ahead of that rate. */
