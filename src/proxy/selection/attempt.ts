@@ -233,7 +233,8 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     this.#wasSilent = isSilence;
     // A wait says nothing about an operation unless the instance had the whole request.
     const isUnasked = isSilence && !this.#isAsked(this.request);
-    const hasEndedMove = this.#detour.ended(this, isUnasked ? "unknown" : result, nowMs);
+    const isPast = isSilence && this.service.health.predatesReturn(this.load, this.beganAtMs);
+    const hasEndedMove = this.#detour.ended(this, isUnasked || isPast ? "unknown" : result, nowMs);
     // The scores from the outage would keep requests away from all but the first primary that has recovered.
     if (hasEndedMove) this.service.healthChanged(this.choice.balancer.primaries);
   }
