@@ -153,7 +153,7 @@ async function obtainInitialCaFiles(
       ? await kubernetes?.awaitPin(kubernetesFounder === replicaId, signal)
       : undefined;
   if (kubernetesFounder !== undefined && joinPin === undefined)
-    return createFounderCa(stateDir, log);
+    return createFounderCa(stateDir, replicaId, log);
   const token = joinCredentialOf({ join, joinTokenFile, joinPin });
   if (token === undefined) return undefined;
   const addresses = join === undefined ? kubernetesPeers : readJoinToken(join).addresses;
@@ -172,13 +172,18 @@ async function obtainInitialCaFiles(
   return { key, state };
 }
 
-async function createFounderCa(stateDir: string, log: Log): Promise<ReplicaFiles | undefined> {
+async function createFounderCa(
+  stateDir: string,
+  replicaId: string,
+  log: Log,
+): Promise<ReplicaFiles | undefined> {
   const { LocalAuthority } = await import("./io/state/local-authority.ts");
   const params = {
     trustDomain: "weir",
     mode: "strict",
     leafLifeMs: undefined,
     own: undefined,
+    replicaId,
   } as const;
   const { pin } = activeRoot(await new LocalAuthority(stateDir).initialise(params));
   log.info({ audit: "init", pin }, "this replica made the cluster's CA");

@@ -48,11 +48,13 @@ export interface NewAuthorityOptions extends NewRootOptions {
   readonly mode: SecurityMode;
   readonly leafLifeMs: number;
   readonly replicaKey: string;
+  /** By default, the replica adds its id once it runs. */
+  readonly replicaId?: string;
 }
 
 /** @throws MeshError INVALID_ARGUMENT for an unusable CA */
 export async function createAuthority(params: NewAuthorityOptions): Promise<UnlockedAuthority> {
-  const { trustDomain, mode, leafLifeMs } = params;
+  const { trustDomain, mode, leafLifeMs, replicaId = "" } = params;
   const { root, key } = await newRoot(trustDomain, params);
   const secrets = { rootKey: key, storeKey: newMacKey(), busKeys: { [root.pin]: newMacKey() } };
   const publicKey = publicKeyOf(params.replicaKey);
@@ -70,7 +72,7 @@ export async function createAuthority(params: NewAuthorityOptions): Promise<Unlo
     roots: [root],
     tokens: [],
     revoked: [],
-    replicas: [{ replicaId: "", holder, publicKey, sealed: encryptSecrets(secrets, publicKey) }],
+    replicas: [{ replicaId, holder, publicKey, sealed: encryptSecrets(secrets, publicKey) }],
   };
   if (params.own !== undefined) await checkWorks({ authority, secrets }, params);
   return { authority, secrets };

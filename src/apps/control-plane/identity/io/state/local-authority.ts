@@ -50,6 +50,7 @@ export interface InitialiseCaOptions {
   readonly mode: SecurityMode;
   readonly leafLifeMs: number | undefined;
   readonly own: CertAndKey | undefined;
+  readonly replicaId?: string;
 }
 
 export interface NewClusterOptions {
