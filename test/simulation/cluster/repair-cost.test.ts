@@ -2,6 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { NO_SUMS } from "../../../src/replication/core/differences.ts";
 import { PullScheduler } from "../../../src/replication/core/pull-scheduler.ts";
+import { PullSlots } from "../../../src/replication/core/pull-slots.ts";
 import { PeerSyncState } from "../../../src/replication/peer.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
@@ -141,3 +142,17 @@ test.each([4_250, 4_500, 4_750, 5_000, 5_250])(
     expect(idsAt(a)).toEqual([]);
   },
 );
+
+test("a running pull asks for its timer again when more work is scheduled", () => {
+  const wakes: number[] = [];
+  const pulls = new PullScheduler(seededRandom(1), new PullSlots(), (ms) => wakes.push(ms), 1);
+  const origin = { replicaId: "b", epoch: 1 };
+  const want = { kind: "changes", afterSeq: 0 } as const;
+  const request = { type: "pull-request", origin, requester: "a", want } as const;
+  pulls.schedulePull("changes", 0);
+  expect(pulls.tick(0, () => ({ isLoad: false, begin: () => request }))).toHaveLength(1);
+  // The timer fires while the peer is silent, so no tick follows and sets the next one.
+  wakes.length = 0;
+  pulls.schedulePull("changes", 5_000);
+  expect(wakes).toEqual([2_000]);
+});
