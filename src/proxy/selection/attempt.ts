@@ -261,8 +261,12 @@ export class Attempt<Request extends SentRequest> implements AttemptFindings, Di
     if (this.wasCut) return PLAIN_RESULT_OF[outcome];
     if (this.#phase === "judged" && !(connection?.isAnswered ?? end === "responded"))
       return "abandoned";
-    if (connection !== undefined && this.request.traffic === "tcp")
-      return verdictOnConnection(connection, nowMs - beganAtMs, this.#protocol, outcome);
+    if (connection !== undefined && this.request.traffic === "tcp") {
+      const result = verdictOnConnection(connection, nowMs - beganAtMs, this.#protocol, outcome);
+      // As with an abandoned request, an instance that has replied to others during the wait was not silent.
+      const isRefuted = MEANING_OF[result].cause === "silence" && load.answeredAtMs > beganAtMs;
+      return isRefuted ? "unknown" : result;
+    }
     const hasResponse = this.firstByteAtMs !== undefined;
     if (outcome === "failure") {
       const failed = { end, status, refusedBy, hasResponse, beganAtMs, nowMs };

@@ -250,7 +250,8 @@ export class Selection<Request extends OutboundRequest> {
   #leavesFailing(load: EndpointLoad, nowMs: number): boolean {
     const { detour, failures } = this;
     if (detour === undefined || failures.tried.includes(load)) return false;
-    if (!detour.avoids(load, nowMs)) return false;
+    // Without a session, an ejected primary is picked only for a trial, which has its own schedule.
+    if ((load.ejection && load !== this.#home) || !detour.avoids(load, nowMs)) return false;
     this.failures = withUnready(failures, [load], []);
     this.#home = undefined;
     return true;

@@ -54,6 +54,9 @@ export class EndpointBalancer {
     this.onlyPriority = all.length === 1 ? all[0]?.priority : undefined;
     this.#picker = this.policies.update(levels);
     this.#owners = undefined;
+    // The evidence against a primary's operations dates from before its ejection.
+    for (const load of this.ejected)
+      if (!load.ejection) this.detour?.against(load, 0)?.hastenTrial();
     this.ejected = loads.filter(
       (load) => load.ejection !== undefined && endpointRank(load.endpoint) === ORDINARY_RANK,
     );

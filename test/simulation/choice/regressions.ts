@@ -161,6 +161,23 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
     violation: "harmed",
     plant: () => patchMember(BackupRecord.prototype, "admitsTest", () => true),
   },
+  "connections that wait in vain while others get replies are no silence": {
+    scenario: {
+      condition: "wrong-protocol",
+      traffic: "tcp",
+      gapMs: 2_000,
+      isSteady: false,
+      customers: 20,
+      isAnonymous: true,
+      patienceMs: 30_000,
+      aborts: true,
+      fromMs: 24_000,
+      untilMs: 89_000,
+      endMs: 164_000,
+    },
+    violation: "harmed",
+    plant: plantUnrefutedWaits,
+  },
   "a few errors in a row do not move a quiet service": {
     scenario: { condition: "background-errors", gapMs: 1_000 },
     violation: "harmed",
@@ -244,6 +261,15 @@ function plantForgottenOperations(): () => void {
   return patchMember(Evidence.prototype, "answered", function (this: Evidence, ...answer) {
     for (const one of this.operations.all) one.successes = 0;
     answered.apply(this, answer);
+  });
+}
+
+/** Hides the replies to other connections when a connection ends. */
+function plantUnrefutedWaits(): () => void {
+  const { end } = Attempt.prototype;
+  return patchMember(Attempt.prototype, "end", function (this: Attempt<never>, ...all) {
+    const beganAtMs = Math.max(this.beganAtMs, this.load.answeredAtMs);
+    return end.apply(Object.assign(this, { beganAtMs }), all);
   });
 }
 

@@ -177,3 +177,14 @@ test("the log does not claim a recovery if the backup fails the page too", async
   const { log } = await play({ requestsAt: shop, fails: (request) => request === "POST items" });
   expect(log).toMatch(/returned from a backup.*does not serve the failing operations either/);
 });
+
+test("hashed writes return promptly to each of the primaries that have failed together", async () => {
+  const write = (n: number) => `POST ${n % 2 ? "items" : "carts"} ${(n >> 1) % 8}`;
+  const { servers } = await play({
+    scenario: { primaries: 2, affected: 2, balancing: "source_hash?hashOn=header:authorization" },
+    requestsAt: (second) =>
+      second < 60 ? ["GET health 0", ...[0, 1, 2].map((i) => write(3 * second + i))] : [],
+    fails: (_, place, second) => isPrimary(place) && second < 50,
+  });
+  expect(servers("POST", 55)).toEqual(["p0", "p1"]);
+});
