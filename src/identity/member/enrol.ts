@@ -65,7 +65,6 @@ export async function redeemJoinCredential(
   { key, replicaId, presentId = "", nats }: Joiner,
   { addresses, clock, log, patienceMs = 0, signal, transport = GRPC_TRANSPORT }: EnrolmentOptions,
 ): Promise<JoinResponse> {
-  const { callWith, pinnedRoots } = transport;
   const publicKey = publicKeyOf(key);
   const backoff = new Backoff(Math.random, { baseMs: 200, capMs: 3_000 });
   const untilMs = clock.nowMs() + patienceMs;
@@ -83,7 +82,7 @@ export async function redeemJoinCredential(
     try {
       return await atAny(addresses, async (address) => {
         signal?.throwIfAborted();
-        return callWith(address, await pinnedRoots(address, token.pin), join);
+        return transport.callPinned(address, token.pin, join);
       });
     } catch (error) {
       const mayPass =

@@ -11,12 +11,14 @@ import {
 import { createUnaryCaller, unaryApi } from "../../shared/grpc/client/api-call.ts";
 import type { ChannelAccess } from "../../shared/grpc/client/channel-access.ts";
 import { SocketTrackingCredentials } from "../../shared/grpc/client/owned-sockets.ts";
+import { SingleConnectionCredentials } from "../../shared/grpc/client/single-connection.ts";
 import { grpcTargetOf, STREAM_CHANNEL_OPTIONS } from "../../shared/grpc/client/stream-client.ts";
 import { TlsCredentials } from "../../shared/grpc/client/tls-credentials.ts";
 import type { UnaryApi } from "../../shared/grpc/unary-api.ts";
 import type { ClientCertificate } from "../../shared/tls/certificates.ts";
 import type { JoinToken } from "../core/token-text.ts";
 import type { MeshIdentity } from "../mesh-identity.ts";
+import { isPlainReplicaChain } from "../tls/replica-chain.ts";
 import { rootChainFromPin } from "../tls/root-succession.ts";
 import { certificateGetter, replicaTlsAccess } from "./member-certificate.ts";
 
@@ -32,6 +34,7 @@ export interface IdentityTransport {
   /** @returns a function that opens connections with the member's current certificate */
   dialerOf(identity: MeshIdentity): (address: string) => IdentityConnection;
   readonly callWith: typeof callAnonymously;
+  readonly callPinned: typeof callPinned;
   readonly pinnedRoots: typeof fetchPinnedRoots;
 }
 
@@ -41,6 +44,7 @@ export const GRPC_TRANSPORT: IdentityTransport = {
     return (address) => connectIdentityService(address, access);
   },
   callWith: callAnonymously,
+  callPinned,
   pinnedRoots: fetchPinnedRoots,
 };
 
@@ -89,9 +93,30 @@ export async function fetchPinnedRoots(address: string, pin: JoinToken["pin"]): 
   return trustAnchorsForPin(roots, pin, address);
 }
 
+/**
+ * Makes one call to a replica of the cluster that the pin names. The call uses the connection that has fetched the roots, if
+ * these verify its server. @throws MeshError UNAUTHENTICATED if the server does not belong to the pinned cluster
+ */
+export async function callPinned<T>(
+  address: string,
+  pin: JoinToken["pin"],
+  call: (api: IdentityApi) => Promise<T>,
+): Promise<T> {
+  const tls = new SingleConnectionCredentials(() => UNCHECKED, CONTROL_PLANE_NAME, false);
+  const { api, close } = connectIdentityService(address, unverifiedTlsAccess(tls));
+  try {
+    const anchors = trustAnchorsForPin((await api.getRoots({})).roots, pin, address);
+    const isVerified = tls.peer !== undefined && isPlainReplicaChain(tls.peer, anchors, Date.now());
+    return await (isVerified ? call(api) : callAnonymously(address, anchors, call));
+  } finally {
+    close();
+  }
+}
+
 /** TLS that does not verify the server's certificate, for calls whose responses carry their own signatures. */
-export function unverifiedTlsAccess(): ChannelAccess {
-  const unchecked = new TlsCredentials(() => UNCHECKED, CONTROL_PLANE_NAME, false);
+export function unverifiedTlsAccess(
+  unchecked = new TlsCredentials(() => UNCHECKED, CONTROL_PLANE_NAME, false),
+): ChannelAccess {
   const { explain } = replicaTlsAccess(() => UNCHECKED);
   return { credentials: () => unchecked, metadata: () => new Metadata(), explain };
 }

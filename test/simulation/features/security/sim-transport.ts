@@ -45,12 +45,15 @@ type Handler<T> = (
 /** Simulates a member's transport to the identity service, including TLS and authentication checks. */
 export function simTransport(options: SimTransportOptions): IdentityTransport {
   const connect = (address: string, shown: ClientTls) => new SimConnection(options, address, shown);
+  const pinnedRoots: IdentityTransport["pinnedRoots"] = async (address, pin) =>
+    trustAnchorsForPin((await connect(address, {}).api.getRoots({})).roots, pin, address);
   return {
     dialerOf: (identity: MeshIdentity) => (address) =>
       connect(address, { roots: identity.trust().roots, cert: identity.svids()[0].cert }),
     callWith: (address, roots, call) => call(connect(address, { roots }).api),
-    pinnedRoots: async (address, pin) =>
-      trustAnchorsForPin((await connect(address, {}).api.getRoots({})).roots, pin, address),
+    callPinned: async (address, pin, call) =>
+      call(connect(address, { roots: await pinnedRoots(address, pin) }).api),
+    pinnedRoots,
   };
 }
 
