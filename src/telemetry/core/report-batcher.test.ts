@@ -3,7 +3,7 @@ import { aTrafficReport, equalLatencies } from "../../../test/support/telemetry/
 import { serviceKey } from "../../shared/core/names.ts";
 import { NO_CONNECTIONS } from "./connection-counts.ts";
 import { ReportBatcher, reportIntervalSeconds } from "./report-batcher.ts";
-import { splitReportBySecond } from "./report-parts.ts";
+import { secondOfReport } from "./report-parts.ts";
 import type { OutboundTraffic } from "./traffic-report.ts";
 import { TrafficStore } from "./traffic-store.ts";
 import { TrafficTally } from "./traffic-tally.ts";
@@ -39,8 +39,8 @@ test("batched reports produce the same statistics as reports sent every second",
 
 test("splitting a report into seconds loses no counts to rounding", () => {
   const tally = new TrafficTally();
-  for (const part of splitReportBySecond({ ...(REPORT as OutboundTraffic), seconds: 3 }))
-    tally.add(part);
+  for (const second of [0, 1, 2])
+    tally.add(secondOfReport({ ...(REPORT as OutboundTraffic), seconds: 3 }, second));
   expect(tally.take()).toEqual([REPORT]);
 });
 

@@ -2,20 +2,17 @@ import { combineConnections } from "./connection-counts.ts";
 import type { LatencyHistogram } from "./latency-histogram.ts";
 import type { OutboundTraffic } from "./traffic-report.ts";
 
-/** Splits a report into one part per second. The parts have integer counts that add up to the report's counts. */
-export function splitReportBySecond(report: OutboundTraffic): OutboundTraffic[] {
-  return Array.from({ length: report.seconds }, (_, index) => partOf(report, index));
-}
-
-function partOf(report: OutboundTraffic, index: number): OutboundTraffic {
+/**
+ * Returns one second of a report. The parts have integer counts that add up to the report's counts. A replica does this for
+ * the rows of the whole fleet, so it avoids object spreads, which are slow.
+ * @param index counts from 0
+ */
+export function secondOfReport(report: OutboundTraffic, index: number): OutboundTraffic {
   const { seconds } = report;
   // A smaller count never gets a larger part, so a second without requests gets no latencies either.
   const part = (count: number): number => Math.floor((count + seconds - 1 - index) / seconds);
-  const share = (count: number): number => part(count) / Math.max(1, count);
-  const times = ({ latency, latencySumMs }: LatencyHistogram, count: number): LatencyHistogram => ({
-    latency: latency.map(part),
-    latencySumMs: latencySumMs * share(count),
-  });
+  const timeOf = ({ latencySumMs }: LatencyHistogram, count: number): number =>
+    latencySumMs * (part(count) / Math.max(1, count));
   return {
     ...report,
     seconds: 1,
@@ -24,18 +21,27 @@ function partOf(report: OutboundTraffic, index: number): OutboundTraffic {
     // Routes need no splitting, because agents never batch reports that have routes.
     routes: index === 0 ? report.routes : [],
     requests: report.requests
-      .map((row) => ({ ...row, count: part(row.count), ...times(row, row.count) }))
-      .filter(({ count }) => count > 0),
-    endpoints: report.endpoints.map(({ connections, ...endpoint }) => ({
-      id: endpoint.id,
-      succeeded: part(endpoint.succeeded),
-      clientErrors: part(endpoint.clientErrors),
-      failed: part(endpoint.failed),
-      cancelled: part(endpoint.cancelled),
-      inFlight: part(endpoint.inFlight),
-      ejectedBy: part(endpoint.ejectedBy),
-      ...times(endpoint, endpoint.succeeded + endpoint.failed),
-      connections: connections && combineConnections(connections, connections, part),
+      .filter(({ count }) => part(count) > 0)
+      .map((row) => ({
+        operation: row.operation,
+        endpoint: row.endpoint,
+        outcome: row.outcome,
+        cause: row.cause,
+        count: part(row.count),
+        latency: row.latency.map(part),
+        latencySumMs: timeOf(row, row.count),
+      })),
+    endpoints: report.endpoints.map((row) => ({
+      id: row.id,
+      succeeded: part(row.succeeded),
+      clientErrors: part(row.clientErrors),
+      failed: part(row.failed),
+      cancelled: part(row.cancelled),
+      latency: row.latency.map(part),
+      latencySumMs: timeOf(row, row.succeeded + row.failed),
+      inFlight: part(row.inFlight),
+      ejectedBy: part(row.ejectedBy),
+      connections: row.connections && combineConnections(row.connections, row.connections, part),
     })),
   };
 }

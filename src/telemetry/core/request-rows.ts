@@ -42,8 +42,8 @@ export class RequestRows {
     return row;
   }
 
-  add(counted: RequestCount): void {
-    const row = this.rowOf(counted.operation, counted.endpoint, counted);
+  add(counted: RequestCount, endpoint = counted.endpoint): void {
+    const row = this.rowOf(counted.operation, endpoint, counted);
     row.count += counted.count;
     addLatencies(row, counted);
   }

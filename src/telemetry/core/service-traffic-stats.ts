@@ -6,7 +6,9 @@ import { type CurrentTrafficFigures, RecentTrafficStats } from "./recent-traffic
 import { attemptsFromRequests } from "./request-rows.ts";
 import { type RequestStats, unansweredShare } from "./request-stats.ts";
 import { RouteStatsStore } from "./route-stats-store.ts";
+import { STATS_WINDOW } from "./stats-windows.ts";
 import {
+  ALL_INSTANCES,
   MAX_TRACKED_CALLERS,
   MAX_TRACKED_ENDPOINTS,
   type OutboundTraffic,
@@ -53,6 +55,8 @@ export class ServiceTrafficStats {
   readonly #names = new OperationNameLimiter();
   readonly #operations = new Map<string, RecentTrafficStats>();
   #namesFreedAtMs: number;
+  /** When a replica last sent one row for all instances. The rows of the other replicas then lack its share. */
+  #summedAtMs = Number.NEGATIVE_INFINITY;
 
   readonly #newPart = (): RecentTrafficStats => new RecentTrafficStats(this.#sinceMs);
   readonly #newCaller = (): Caller => ({ recent: this.#newPart(), isEncrypted: false });
@@ -99,6 +103,7 @@ export class ServiceTrafficStats {
 
   /** Returns the statistics of each instance. A request is attributed to the instance of its last attempt. */
   endpoints(nowMs: number): (CurrentTrafficFigures & { readonly id: string })[] {
+    if (nowMs - this.#summedAtMs < STATS_WINDOW.sliceMs * (1 + STATS_WINDOW.pastSlices)) return [];
     return this.#endpoints.entries().map(([id, recent]) => ({ id, ...recent.figures(nowMs) }));
   }
 
@@ -150,9 +155,11 @@ export class ServiceTrafficStats {
     for (const endpoint of traffic.endpoints) {
       sum.add(endpoint);
       gauges.inFlight += endpoint.inFlight;
-      this.#endpoints
-        .use(endpoint.id, this.#newPart, nowMs)
-        ?.addAttempts(endpoint, endpoint, nowMs);
+      if (endpoint.id === ALL_INSTANCES) this.#summedAtMs = nowMs;
+      else
+        this.#endpoints
+          .use(endpoint.id, this.#newPart, nowMs)
+          ?.addAttempts(endpoint, endpoint, nowMs);
     }
     // Requests that found no endpoint count as failures, because their clients saw an error.
     sum.failed += traffic.unavailable;
@@ -181,7 +188,7 @@ export class ServiceTrafficStats {
 
   #addRequests(operation: string, row: RequestCount, nowMs: number): void {
     this.#all.addRequests(row, nowMs);
-    if (row.endpoint !== "")
+    if (row.endpoint !== ALL_INSTANCES)
       this.#endpoints.use(row.endpoint, this.#newPart, nowMs)?.addRequests(row, nowMs);
     if (operation === "") return;
     const recent = this.#operations.get(operation) ?? new RecentTrafficStats(this.#sinceMs);

@@ -12,6 +12,9 @@ export interface RequestCount extends RequestResult, LatencyHistogram {
   readonly count: number;
 }
 
+/** The id of a row that stands for all instances of a service. */
+export const ALL_INSTANCES = "";
+
 export interface EndpointTraffic extends AttemptCounts {
   readonly id: string;
   /** The number of attempts in flight at the time of the report. */

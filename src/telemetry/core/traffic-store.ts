@@ -1,7 +1,7 @@
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import type { RowDropsOf } from "./bounded-table.ts";
 import { CallerStatsStore } from "./caller-stats-store.ts";
-import { splitReportBySecond } from "./report-parts.ts";
+import { secondOfReport } from "./report-parts.ts";
 import { type MetricsExportScope, ServiceTrafficStats } from "./service-traffic-stats.ts";
 import type { OutboundTraffic, ServiceTraffic } from "./traffic-report.ts";
 import { UnknownServiceTracker } from "./unknown-services.ts";
@@ -19,8 +19,8 @@ export class TrafficStore {
   /** Each observer receives the traffic that callers saw, in reports of one second. */
   readonly observers = new Set<(traffic: OutboundTraffic, nowMs: number) => void>();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
-  /** The parts of multi-second reports that are still to be recorded, by upcoming second. */
-  readonly #upcoming: (readonly [ServiceTraffic, MetricsExportScope])[][] = [];
+  /** The multi-second reports that are not completely recorded. A part is made when it is due, so that it dies young. */
+  #upcoming: { traffic: OutboundTraffic; exported: MetricsExportScope; second: number }[] = [];
   readonly #dropsOf: RowDropsOf | undefined;
 
   constructor(dropsOf?: RowDropsOf) {
@@ -35,10 +35,7 @@ export class TrafficStore {
       return;
     }
     if (traffic.seconds > 1) {
-      for (const [second, part] of splitReportBySecond(traffic).entries()) {
-        this.#upcoming[second] ??= [];
-        this.#upcoming[second].push([part, exported]);
-      }
+      this.#upcoming.push({ traffic, exported, second: 0 });
       return;
     }
     const key = serviceKey(traffic.namespace, traffic.service);
@@ -50,7 +47,9 @@ export class TrafficStore {
 
   /** Records the next part of each report that covers several seconds, so that steady traffic has steady rates and charts. */
   secondPassed(nowMs: number): void {
-    for (const [part, exported] of this.#upcoming.shift() ?? []) this.record(part, exported, nowMs);
+    for (const one of this.#upcoming)
+      this.record(secondOfReport(one.traffic, one.second++), one.exported, nowMs);
+    this.#upcoming = this.#upcoming.filter(({ traffic, second }) => second < traffic.seconds);
   }
 
   /** Returns `undefined` for a service without traffic during the last hour. */

@@ -11,6 +11,7 @@ import {
   routeRowKey,
 } from "./route-stats-store.ts";
 import {
+  ALL_INSTANCES,
   type EndpointTraffic,
   type InboundTraffic,
   MAX_TRACKED_CALLERS,
@@ -28,7 +29,8 @@ export class TrafficTally {
     this.#dropsOf = dropsOf;
   }
 
-  add(traffic: ServiceTraffic): void {
+  /** @param keepsInstances if `false`, the rows of all instances are added to those of `ALL_INSTANCES` */
+  add(traffic: ServiceTraffic, keepsInstances = true): void {
     const side = traffic.isServed
       ? "served"
       : `${traffic.isUnknown ? "unknown" : "from"} ${traffic.source}`;
@@ -38,7 +40,7 @@ export class TrafficTally {
       sum = new ServiceSum(traffic, this.#dropsOf?.(`${traffic.namespace}/${traffic.service}`));
       this.#services.set(key, sum);
     }
-    sum.add(traffic);
+    sum.add(traffic, keepsInstances);
   }
 
   /** @returns the sums since the last call. */
@@ -67,10 +69,13 @@ class ServiceSum {
     this.#first = first;
   }
 
-  add(traffic: ServiceTraffic): void {
-    for (const row of traffic.requests) this.#requests.add(row);
-    for (const endpoint of traffic.endpoints)
-      this.#endpoints.use(endpoint.id, newEndpointSum)?.addEndpoint(endpoint);
+  add(traffic: ServiceTraffic, keepsInstances: boolean): void {
+    for (const row of traffic.requests)
+      this.#requests.add(row, keepsInstances ? row.endpoint : ALL_INSTANCES);
+    for (const endpoint of traffic.endpoints) {
+      const id = keepsInstances ? endpoint.id : ALL_INSTANCES;
+      this.#endpoints.use(id, newEndpointSum)?.addEndpoint(endpoint);
+    }
     if (traffic.isServed) this.#addInbound(traffic);
     else this.#addOutbound(traffic);
   }

@@ -42,25 +42,38 @@ interface Unmatched {
   inFlight: number;
 }
 
+/** What is kept of a caller's report about one instance. The histograms would take ten times the memory. */
+interface Sent extends Unmatched {
+  readonly atMs: number;
+  readonly hasConnections: boolean;
+}
+
 /**
  * Finds the traffic of callers that send no reports, by subtracting callers' reports from instances' reports of about
  * the same time. A request that both sides report is therefore counted once.
  */
 export class UnreportedTrafficFinder {
-  /** The callers' reports by service, oldest first. */
-  readonly #sent = new Map<string, ReceivedTrafficReport[]>();
+  /** The callers' reports by service and instance, oldest first. */
+  readonly #sent = new Map<string, Map<string, Sent[]>>();
+  #sweptAtMs = Number.NEGATIVE_INFINITY;
   #served: ReceivedTrafficReport[] = [];
-  readonly #unmatched = new WeakMap<EndpointTraffic, Unmatched>();
   /** The longest report interval that agents have used recently. */
   readonly #intervals = new SlidingWindow({ ...ALARM_WINDOW, newSlice: () => ({ seconds: 1 }) });
 
   add(traffic: ServiceTraffic, nowMs: number, isOwn = false): void {
     const longest = this.#intervals.current(nowMs);
     longest.seconds = Math.max(longest.seconds, traffic.seconds);
-    const heard = { traffic, atMs: nowMs, isOwn };
-    if (traffic.isServed) this.#served.push(heard);
-    else if (this.#sent.get(keyOf(traffic))?.push(heard) === undefined)
-      this.#sent.set(keyOf(traffic), [heard]);
+    if (traffic.isServed) {
+      this.#served.push({ traffic, atMs: nowMs, isOwn });
+      return;
+    }
+    const byId = this.#sent.get(keyOf(traffic)) ?? new Map<string, Sent[]>();
+    this.#sent.set(keyOf(traffic), byId);
+    for (const { id, succeeded, failed, cancelled, inFlight, connections } of traffic.endpoints) {
+      const [others, hasConnections] = [failed + cancelled, connections !== undefined];
+      const sent = { succeeded, others, inFlight, atMs: nowMs, hasConnections };
+      if (byId.get(id)?.push(sent) === undefined) byId.set(id, [sent]);
+    }
   }
 
   /** Returns the requests that instances served a few seconds ago but no caller reported. Call it every second. */
@@ -70,25 +83,38 @@ export class UnreportedTrafficFinder {
     const isDue = ({ atMs }: ReceivedTrafficReport): boolean => nowMs - atMs >= skewMs;
     const due = Map.groupBy(this.#served.filter(isDue), ({ traffic }) => keyOf(traffic));
     this.#served = this.#served.filter((heard) => !isDue(heard));
-    const found = [...due].flatMap(([key, served]) => this.#unreported(key, served));
-    for (const [key, reports] of this.#sent) {
-      const kept = reports.filter(({ atMs }) => nowMs - atMs < 2 * skewMs);
-      if (kept.length === 0) this.#sent.delete(key);
-      else this.#sent.set(key, kept);
-    }
+    // A report counts until the first call after this time, which comes up to a second later.
+    const isKept = ({ atMs }: Sent): boolean => nowMs - atMs < 2 * skewMs + 1_000;
+    const found = [...due].flatMap(([key, served]) =>
+      this.#unreported(served, (id) => this.#sent.get(key)?.get(id)?.filter(isKept) ?? []),
+    );
+    if (nowMs - this.#sweptAtMs >= skewMs) this.#sweep(isKept, nowMs);
     return found;
   }
 
-  #unreported(key: string, served: readonly ReceivedTrafficReport[]): Unreported[] {
-    const sent = (this.#sent.get(key) ?? []).flatMap(({ traffic }) => traffic.endpoints);
-    const sentTo = Map.groupBy(sent, ({ id }) => id);
+  #sweep(isKept: (sent: Sent) => boolean, nowMs: number): void {
+    this.#sweptAtMs = nowMs;
+    for (const [key, byId] of this.#sent) {
+      for (const [id, reports] of byId) {
+        const first = reports.findIndex(isKept);
+        if (first < 0) byId.delete(id);
+        else reports.splice(0, first);
+      }
+      if (byId.size === 0) this.#sent.delete(key);
+    }
+  }
+
+  #unreported(
+    served: readonly ReceivedTrafficReport[],
+    sentTo: (id: string) => readonly Sent[],
+  ): Unreported[] {
     return served.flatMap(({ traffic, isOwn }) => {
       const rowsAt = Map.groupBy(traffic.requests, ({ endpoint }) => endpoint);
       const counted = new Map(traffic.endpoints.map((one) => [one.id, one]));
       const rests = [...new Set([...counted.keys(), ...rowsAt.keys()])].flatMap((id) => {
         const rows = rowsAt.get(id) ?? [];
         const all = withRefusals(counted.get(id) ?? { ...NOTHING, id }, rows);
-        const rest = this.#rest(all, sentTo.get(id) ?? []);
+        const rest = this.#rest(all, sentTo(id));
         return rest ? { rest, requests: restOf(rows, countsOf(all), countsOf(rest)) } : [];
       });
       if (rests.length === 0) return [];
@@ -100,16 +126,17 @@ export class UnreportedTrafficFinder {
   }
 
   /** Subtracts callers' reports from an instance's report. The remainder keeps the latency distribution of the whole. */
-  #rest(served: EndpointTraffic, sent: readonly EndpointTraffic[]): EndpointTraffic | undefined {
+  #rest(served: EndpointTraffic, sent: readonly Sent[]): EndpointTraffic | undefined {
     const all = countsOf(served);
     const left = { ...all };
-    for (const report of sent) {
-      const unmatched = this.#unmatched.get(report) ?? countsOf(report);
-      this.#unmatched.set(report, unmatched);
-      for (const name of ["succeeded", "others", "inFlight"] as const) {
-        const matched = Math.min(left[name], unmatched[name]);
-        left[name] -= matched;
-        unmatched[name] -= matched;
+    for (const unmatched of sent) {
+      const succeeded = Math.min(left.succeeded, unmatched.succeeded);
+      const others = Math.min(left.others, unmatched.others);
+      const inFlight = Math.min(left.inFlight, unmatched.inFlight);
+      for (const counts of [left, unmatched]) {
+        counts.succeeded -= succeeded;
+        counts.others -= others;
+        counts.inFlight -= inFlight;
       }
     }
     const { succeeded, others, inFlight } = left;
@@ -129,7 +156,7 @@ export class UnreportedTrafficFinder {
       latencySumMs: served.latencySumMs * share,
       // Omit connections if a caller reported any. The two sides count slightly different bytes, so subtracting would
       // show a caller that does not exist.
-      connections: sent.some((one) => one.connections) ? undefined : served.connections,
+      connections: sent.some((one) => one.hasConnections) ? undefined : served.connections,
     };
   }
 }

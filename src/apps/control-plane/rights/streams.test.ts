@@ -149,7 +149,10 @@ test("an agent cannot report traffic on behalf of another service", () => {
   plane.replica.register(aRegisterInput());
   clock.advance(10);
   const sums: string[] = [];
-  plane.traffic.listen((sum) => sums.push(sum.isServed ? "served" : sum.source));
+  plane.traffic.listen({
+    follows: () => true,
+    reported: (sum) => sums.push(sum.isServed ? "served" : sum.source),
+  });
   const report = {
     namespace: "default",
     service: "orders",

@@ -70,10 +70,10 @@ export class Rollouts {
     );
     delivery.follow(ROLLOUT, (service, spec) => this.#changed(service, spec));
     delivery.follow(POLICY, (service, spec) => this.#policyChanged(service, spec?.rollout));
-    traffic.listen((sum) => {
-      if (this.followed.size === 0) return;
-      const rollout = this.followed.get(serviceKey(sum.namespace, sum.service));
-      rollout?.count(sum, clock.nowMs());
+    traffic.listen({
+      follows: (key) => this.followed.has(key),
+      reported: (sum) =>
+        this.followed.get(serviceKey(sum.namespace, sum.service))?.count(sum, clock.nowMs()),
     });
   }
 

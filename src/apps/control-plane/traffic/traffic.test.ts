@@ -3,6 +3,7 @@ import { aRegisterInput, TestAgent } from "../../../../test/support/control-plan
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
+import { EMPTY_INBOUND } from "../../../telemetry/core/traffic-report.ts";
 import { renderServerMetrics } from "../admin/metrics.ts";
 import { AlarmFactsCollector } from "../alarms/alarm-facts.ts";
 import type { ControlPlane } from "../start.ts";
@@ -44,6 +45,58 @@ test("replicas share their agents' traffic reports, and count each report once",
     const [row] = traffic.of(ORDERS)?.endpoints(pair.clock.nowMs()) ?? [];
     expect(row).toMatchObject({ id: "a", traffic: { failedShare: 0.1 } });
   }
+});
+
+/** Reports one second of calls to each instance of `svc-0000` and its successors. */
+function reportFleet({ traffic }: ControlPlane, services: number, instances: number): void {
+  const endpoints = Array.from({ length: instances }, (_, i) => ({ id: `i${i}`, succeeded: 2 }));
+  for (let n = 0; n < services; n++)
+    traffic.reported(aTrafficReport({ service: `svc-${String(n).padStart(4, "0")}`, endpoints }));
+}
+
+test("in a fleet with too many busy instances, services keep exact totals, and followed ones their instances", async () => {
+  const pair = new ReplicaPair();
+  const [one, two] = [pair.start("one"), pair.start("two")];
+  const [first, followed] = [serviceKey("default", "svc-0000"), serviceKey("default", "svc-0119")];
+  one.traffic.listen({ follows: (key) => key === followed, reported() {} });
+  await pair.pass(3_000);
+  const instancesOf = (key: typeof first) => two.traffic.of(key)?.endpoints(pair.clock.nowMs());
+  for (let second = 0; second < 2; second++) {
+    reportFleet(one, 120, 100);
+    reportFleet(two, 1, 100);
+    await pair.pass(1_000);
+  }
+  await pair.pass(2_000);
+  const points = two.traffic.of(first)?.fine.points(pair.clock.nowMs()) ?? [];
+  expect(points.reduce((sum, { perSecond }) => sum + perSecond, 0)).toBe(800);
+  // The second replica's own rows would show only half of the calls.
+  expect(instancesOf(first)).toEqual([]);
+  expect(instancesOf(followed)).toHaveLength(100);
+  expect(renderServerMetrics(one, one.admin.status())).toContain('{kind="traffic_row"} 238\n');
+
+  await pair.pass(60_000);
+  reportFleet(one, 1, 100);
+  await pair.pass(2_000);
+  expect(instancesOf(first)).toHaveLength(100);
+});
+
+test("in a fleet with too many busy services, the last ones lose their totals, but not their callers", async () => {
+  const pair = new ReplicaPair();
+  const [one, two] = [pair.start("one"), pair.start("two")];
+  await pair.pass(3_000);
+  reportFleet(one, 4_000, 1);
+  const caller = {
+    id: "spiffe://mesh/ns/default/sa/web",
+    address: "",
+    allowed: 1,
+    refused: 0,
+    audited: 0,
+  };
+  one.traffic.reported({ ...EMPTY_INBOUND, namespace: "default", service: "z", callers: [caller] });
+  await pair.pass(2_000);
+  const names = two.traffic.store.services().map(([key]) => key);
+  expect([names.length, names.at(-1)]).toEqual([3_333, "default/svc-3332"]);
+  expect(two.traffic.store.callers.callersOf(serviceKey("default", "z"))).toMatchObject([caller]);
 });
 
 test("calls to unknown services are reported in the alarms of every replica", async () => {

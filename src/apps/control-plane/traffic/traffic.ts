@@ -8,19 +8,26 @@ import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import type { RowDropsOf } from "../../../telemetry/core/bounded-table.ts";
 import { hasNoInstanceFailure } from "../../../telemetry/core/request-rows.ts";
 import type { ServiceTrafficStats } from "../../../telemetry/core/service-traffic-stats.ts";
+import { BudgetedTally } from "../../../telemetry/core/traffic-budget.ts";
 import {
   isToUnknownService,
   type OutboundTraffic,
   type ServiceTraffic,
 } from "../../../telemetry/core/traffic-report.ts";
 import { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
-import { TrafficTally } from "../../../telemetry/core/traffic-tally.ts";
 import { UnreportedTrafficFinder } from "../../../telemetry/core/unreported-traffic.ts";
 import type { TrafficCodec } from "../../../telemetry/wire/traffic-codec.ts";
 import type { TopicPeers } from "../topic.ts";
 
 /** How often agents' reports are summed and sent to the other replicas. */
 const SHARE_MS = 1_000;
+
+/** Receives each replica's traffic totals for some services, as counted by callers and by serving instances. */
+export interface TrafficListener {
+  /** A followed service keeps all of its rows, however large the fleet is. */
+  follows(key: ServiceKey): boolean;
+  reported(sum: ServiceTraffic): void;
+}
 
 type Services = Pick<Registry, "services" | "retentionMs" | "missed">;
 
@@ -37,9 +44,9 @@ export class MeshTraffic {
   readonly #registry: Services;
   readonly #isExternal: (key: ServiceKey) => boolean;
   readonly #peers: TrafficPeers | undefined;
-  readonly #own: TrafficTally;
+  readonly #own: BudgetedTally;
   readonly #unreported = new UnreportedTrafficFinder();
-  readonly #listeners: ((sum: ServiceTraffic) => void)[] = [];
+  readonly #listeners: TrafficListener[] = [];
 
   /** @param peers `undefined` for a standalone replica */
   constructor(
@@ -54,7 +61,9 @@ export class MeshTraffic {
     const dropsOf: RowDropsOf = (service) => (cause) =>
       drops.add("traffic_row", 1, cause, { service });
     this.store = new TrafficStore(dropsOf);
-    this.#own = new TrafficTally(dropsOf);
+    this.#own = new BudgetedTally(dropsOf, (key) =>
+      this.#listeners.some((one) => one.follows(key)),
+    );
     this.#registry = registry;
     this.clock = clock;
     this.startedAtMs = clock.nowMs();
@@ -82,8 +91,7 @@ export class MeshTraffic {
     );
   }
 
-  /** Calls `listener` with each replica's traffic totals, as counted by callers and by serving instances. */
-  listen(listener: (sum: ServiceTraffic) => void): void {
+  listen(listener: TrafficListener): void {
     this.#listeners.push(listener);
   }
 
@@ -119,9 +127,9 @@ export class MeshTraffic {
   }
 
   #share(): void {
-    const sums = this.#own.take();
-    this.#record(sums, true);
     const nowMs = this.clock.nowMs();
+    const sums = this.#own.take(nowMs);
+    this.#record(sums, true);
     for (const rest of this.#unreported.take(nowMs))
       this.store.record(rest, rest.isOwn ? "without-attempts" : "none", nowMs);
     this.store.secondPassed(nowMs);
@@ -150,7 +158,8 @@ export class MeshTraffic {
       this.store.record(sum, isOwn ? "all" : "none", nowMs);
       if (!sum.isServed) this.#noteMissed(sum);
       this.#unreported.add(sum, nowMs, isOwn);
-      for (const listener of this.#listeners) listener(sum);
+      const key = serviceKey(sum.namespace, sum.service);
+      for (const listener of this.#listeners) if (listener.follows(key)) listener.reported(sum);
     }
   }
 }

@@ -47,12 +47,13 @@ export class ServiceWeights implements RegistryObserver {
 
   constructor(options: WeightsOptions) {
     this.#options = options;
+    const isAuto = (key: ServiceKey): boolean => this.#settings.get(key)?.isAuto === true;
     this.#controller = new LoadController({
       ...options,
-      isAuto: (key) => this.#settings.get(key)?.isAuto === true,
+      isAuto,
       changed: (key) => this.#due.add(key),
     });
-    options.traffic.listen((sum) => this.#controller.reported(sum));
+    options.traffic.listen({ follows: isAuto, reported: (sum) => this.#controller.reported(sum) });
     options.discovery.weighWith((key, endpoint) => this.#weigh(key, endpoint));
   }
 
