@@ -36,7 +36,10 @@ function stale(agents: readonly AgentFacts[], facts: MeshFacts): RuleViolation[]
     ({ isDataPlane, state, lagMs }) => isDataPlane && state === "stale" && lagMs > STALE_AFTER_MS,
   );
   if (late.length === 0) return [];
-  const pods = instancesOfPods(facts);
+  const pods = instancesOfPods(
+    facts,
+    late.map(({ id }) => id),
+  );
   return late.map((agent) => ({
     subject: nameOf(agent),
     what: `The agent is ${formatDuration(agent.lagMs)} behind on updates. After 30 s, the control plane closes the agent's stream.`,

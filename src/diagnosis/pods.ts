@@ -10,10 +10,15 @@ export function kubectlCommandFor(
   return pod && `kubectl -n ${listing?.instance.namespace} ${verb} ${pod}`;
 }
 
-/** Returns the instances that are pods, keyed by their injected agent's id, `POD.NAMESPACE`. */
-export function instancesOfPods({ services = [] }: MeshFacts): Map<string, InstanceFacts> {
+/** Returns the pods of these agents, by agent id. The id of an injected agent is `POD.NAMESPACE`. */
+export function instancesOfPods(
+  { services = [] }: MeshFacts,
+  agentIds: readonly string[],
+): Map<string, InstanceFacts> {
+  const namespaces = new Set(agentIds.flatMap((id) => /\.([^.]+)$/.exec(id)?.[1] ?? []));
   const byAgent = new Map<string, InstanceFacts>();
-  for (const { instances = [] } of services) {
+  // Listing the instances of a large fleet takes long, and an overloaded replica has many late agents.
+  for (const { instances = [] } of services.filter(({ namespace }) => namespaces.has(namespace))) {
     for (const one of instances) {
       const pod = one.instance.metadata.get(KUBE_POD_KEY);
       if (pod !== undefined) byAgent.set(`${pod}.${one.instance.namespace}`, one);

@@ -7,6 +7,7 @@ import type { MeshError } from "../../shared/core/mesh-error.ts";
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
 import type { OutgoingStream } from "../../shared/grpc/server/handler.ts";
 import { msToDuration } from "../../shared/wire/duration.ts";
+import { encodeShared } from "../../shared/wire/shared-writer.ts";
 
 /** Writes the responses that `Watch` and `WatchEndpoints` have in common. Both encode them identically. */
 export class WatchWriter implements WatchSink {
@@ -73,6 +74,6 @@ export class WatchWriter implements WatchSink {
 
   /** @returns false on backpressure */
   protected write(message: NonNullable<WatchResponse["message"]>): boolean {
-    return this.#call.write(asBuffer(WatchResponse.encode({ message }).finish()));
+    return this.#call.write(asBuffer(encodeShared(WatchResponse, { message })));
   }
 }

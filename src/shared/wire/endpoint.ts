@@ -1,4 +1,4 @@
-import { BinaryWriter } from "@bufbuild/protobuf/wire";
+import type { BinaryWriter } from "@bufbuild/protobuf/wire";
 import type { Removal as RemovalMessage } from "../../gen/weir/v1/discovery.ts";
 import {
   Endpoint as EndpointMessage,
@@ -24,6 +24,7 @@ import {
   portsToWire,
   safeIntegerFromWire,
 } from "./parts.ts";
+import { encodeShared } from "./shared-writer.ts";
 
 /**
  * Encoded endpoints. An endpoint is immutable, so it is encoded once for all updates that contain it. The
@@ -31,14 +32,11 @@ import {
  */
 const encoded = new WeakMap<Endpoint, Uint8Array>();
 
-/** Shared by all calls, since `finish` copies and resets it. A new writer would reallocate its buffer several times. */
-const writer = new BinaryWriter();
-
 /** The bytes of a `weir.v1.Endpoint`. They are shared and must not be changed. */
 export function encodeEndpoint(endpoint: Endpoint): Uint8Array {
   const known = encoded.get(endpoint);
   if (known !== undefined) return known;
-  const bytes = EndpointMessage.encode(endpointToWire(endpoint), writer).finish();
+  const bytes = encodeShared(EndpointMessage, endpointToWire(endpoint));
   encoded.set(endpoint, bytes);
   return bytes;
 }
