@@ -1,66 +1,61 @@
 /** Three replicas with state directories, each of which reaches NATS through a link that can be delayed or cut. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { serverArguments } from "../../test/e2e/harness/server.ts";
-import { freePort } from "../../test/support/harness/free-port.ts";
+import { readFileSync } from "node:fs";
 import { waitUntil } from "../../test/support/harness/wait-until.ts";
-import { NatsServerProcess } from "../../test/support/replication/nats-server.ts";
-import { pathOf, type Server, startProgram } from "../processes.ts";
+import { type Cluster, type Replica, startCluster } from "../cluster.ts";
+import type { Server } from "../processes.ts";
 import { NatsLink } from "./nats-link.ts";
 
 /** Short enough that the cluster forgets removals during the benchmark, and longer than twice its outages. */
 export const RETENTION_MS = 30_000;
 
 export class GossipCluster {
-  readonly addresses: string[] = [];
-  readonly replicas: Server[] = [];
   readonly link: NatsLink;
+  readonly cluster: Cluster;
   /** The most CPU time that one turn of an event loop has taken. */
   longestTurnMs = 0;
-  readonly #admins: string[] = [];
-  readonly #folder = mkdtempSync(join(tmpdir(), "weir-bench-gossip-"));
-  readonly #nats: NatsServerProcess;
-  readonly #monitor: string;
-  readonly #main: string;
 
-  private constructor(nats: NatsServerProcess, monitor: string, link: NatsLink, main: string) {
-    this.#nats = nats;
-    this.#monitor = monitor;
+  private constructor(cluster: Cluster, link: NatsLink) {
+    this.cluster = cluster;
     this.link = link;
-    this.#main = main;
   }
 
   /** @param isLinked whether the replicas use the link. Without it, they connect to NATS directly. */
   static async start(main: string, isLinked: boolean): Promise<GossipCluster> {
-    const monitor = `127.0.0.1:${await freePort()}`;
-    const nats = await NatsServerProcess.start({
-      hasJetStream: true,
-      config: `http: "${monitor}"`,
-    });
-    const cluster = new GossipCluster(
-      nats,
-      monitor,
-      await NatsLink.start(nats.url, isLinked),
+    const link = Promise.withResolvers<NatsLink>();
+    const started = await startCluster({
       main,
-    );
-    for (const index of [0, 1, 2]) {
-      cluster.addresses.push(`127.0.0.1:${await freePort()}`);
-      cluster.#admins.push(`127.0.0.1:${await freePort()}`);
-      await cluster.#start(index);
-    }
+      preload: "lag-on-signal.ts",
+      hasState: true,
+      settleAfter: "3s",
+      flags: ["--retention", `${RETENTION_MS}ms`],
+      async reach(natsUrl) {
+        link.resolve(NatsLink.start(natsUrl, isLinked));
+        return (await link.promise).url;
+      },
+      // Loading the program is not a turn that clients wait for.
+      onLoaded: longestTurnOf,
+    });
+    const cluster = new GossipCluster(started, await link.promise);
     await cluster.agree(0);
     return cluster;
   }
 
+  get replicas(): Cluster["replicas"] {
+    return this.cluster.replicas;
+  }
+
+  get addresses(): string[] {
+    return this.replicas.map(({ address }) => address);
+  }
+
   /** The replicas and the NATS server. */
   get processes(): { readonly pid: number }[] {
-    return [...this.replicas, { pid: this.#nats.pid }];
+    return [...this.replicas, this.cluster.nats];
   }
 
   /** The bytes that have been published to NATS. */
   async busBytes(): Promise<number> {
-    const response = await fetch(`http://${this.#monitor}/varz`);
+    const response = await fetch(`http://${this.cluster.natsMonitor}/varz`);
     return ((await response.json()) as { in_bytes: number }).in_bytes;
   }
 
@@ -73,7 +68,7 @@ export class GossipCluster {
 
   /** Waits until each replica holds this many instances, and has all changes of both peers. */
   async agree(count: number): Promise<void> {
-    const holds = async (admin: string): Promise<boolean> => {
+    const holds = async ({ admin }: Replica): Promise<boolean> => {
       const [status, { members }] = (await Promise.all(
         ["status", "members"].map(async (page) => (await fetch(`http://${admin}/${page}`)).json()),
       )) as [{ instanceCount: number }, { members: { lag: number; state: string }[] }];
@@ -82,7 +77,7 @@ export class GossipCluster {
     };
     await waitUntil(
       `each replica holds ${count} instances`,
-      async () => (await Promise.all(this.#admins.map(holds))).every(Boolean),
+      async () => (await Promise.all(this.replicas.map(holds))).every(Boolean),
       { timeoutMs: 240_000, intervalMs: 250 },
     );
   }
@@ -95,41 +90,12 @@ export class GossipCluster {
   /** Kills a replica, and starts it again with an empty state directory. */
   async wipe(index: number): Promise<void> {
     await this.readTurns();
-    await this.replicas[index]?.stop();
-    rmSync(join(this.#folder, `r${index}`), { recursive: true });
-    await this.#start(index);
+    await this.cluster.wipe(index);
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.replicas.map((replica) => replica.stop()));
+    await this.cluster.stop();
     this.link.close();
-    await this.#nats.stop();
-    rmSync(this.#folder, { recursive: true, force: true });
-  }
-
-  async #start(index: number): Promise<void> {
-    const [address = "", adminAddress = ""] = [this.addresses[index], this.#admins[index]];
-    const args = serverArguments({
-      address,
-      adminAddress,
-      advertise: address,
-      replicaId: `r${index}`,
-      stateDir: join(this.#folder, `r${index}`),
-      nats: this.link.url,
-      settleAfter: "3s",
-      flags: ["--retention", `${RETENTION_MS}ms`],
-    });
-    const command = [process.execPath, "--import", pathOf("lag-on-signal.ts"), this.#main, ...args];
-    const isUp = async (): Promise<boolean> => (await fetch(`http://${adminAddress}/healthz`)).ok;
-    const replica = await startProgram(`replica r${index}`, command, address, isUp);
-    this.replicas[index] = replica;
-    // Loading the program is not a turn that clients wait for.
-    await longestTurnOf(replica);
-    await waitUntil(
-      "the replica is ready",
-      async () => (await fetch(`http://${adminAddress}/readyz`)).ok,
-      { timeoutMs: 240_000 },
-    );
   }
 }
 

@@ -5,7 +5,7 @@ import { Health, Instance } from "../../src/gen/weir/v1/types.ts";
 import { openSession, type Session } from "../register/session.ts";
 
 const SESSIONS_PER_REPLICA = 10;
-const INSTANCES_PER_SERVICE = 20;
+export const INSTANCES_PER_SERVICE = 20;
 
 /** An instance with three labels, whose address is on this machine because replicas may probe it. */
 export function fleetInstance(

@@ -1,65 +1,92 @@
 /** What a cluster of three replicas needs for a small, a large and the largest fleet; see README.md. */
 import { setTimeout as delay } from "node:timers/promises";
 import { ensureProgramBundle } from "../../test/support/programs/built-program.ts";
-import { type Cluster, startCluster } from "../cluster.ts";
+import { GossipCluster } from "../gossip/cluster.ts";
+import { Fleet } from "../gossip/fleet.ts";
 import { round } from "../median.ts";
 import { startAgent, waitUntilIdle } from "../memory/idle-agent.ts";
 import { residentBytes } from "../processes.ts";
-import type { FleetCommand } from "../propagate/fleet.ts";
-import { CALM_MS, countersOf, registerFleet, watchIdle } from "../propagate/idle.ts";
-import { serviceName } from "../register/instances.ts";
+import { CALM_MS, countersOf, watchIdle } from "../propagate/idle.ts";
 import { Remote } from "../remote.ts";
 import type { BenchResult } from "../result.ts";
+import type { ReportersCommand } from "./reporters.ts";
 
-const SIZES = [100, 10_000, 250_000];
+const SIZES = [100, 10_000, 100_000, 250_000];
 
 const WINDOW_MS = 10_000;
+const REPLACEMENTS_PER_SECOND = 20;
 
-/** The measured agent calls this many of the fleet's 100 services. */
-const WATCHED_SERVICES = 10;
+/** The statistics keep the reports of this time, so their memory has reached its level after it. */
+const BUSY_LEAD_MS = 20_000;
 
-export async function sizing({
-  say,
-}: {
+/** The measured agent calls this many services, of 20 instances each. */
+const WATCHED_SERVICES = 5;
+
+interface SizingOptions {
+  /** The only number of instances to measure; `""` for all. */
+  readonly only: string;
   readonly say: (line: string) => void;
-}): Promise<BenchResult> {
+}
+
+export async function sizing({ only, say }: SizingOptions): Promise<BenchResult> {
+  const sizes = SIZES.filter((size) => only === "" || only === String(size));
+  if (sizes.length === 0) throw new Error(`--only takes ${SIZES.join(", ")}`);
   const figures: Record<string, number> = {};
-  for (const size of SIZES) {
+  for (const size of sizes) {
     say(`registering ${size} instances`);
-    for (const [name, value] of Object.entries(await measure(size)))
+    for (const [name, value] of Object.entries(await measure(size, say)))
       figures[`${name}_${size}`] = round(value);
   }
   return { figures, peers: {} };
 }
 
-async function measure(size: number): Promise<Record<string, number>> {
-  const cluster = await startCluster({ main: ensureProgramBundle() });
-  const fleet = new Remote<FleetCommand>("propagate/fleet.ts");
+async function measure(size: number, say: SizingOptions["say"]): Promise<Record<string, number>> {
+  const gossip = await GossipCluster.start(ensureProgramBundle(), false);
+  const { cluster, addresses, replicas } = gossip;
+  const fleet = await Fleet.open(addresses);
+  const reporters = new Remote<ReportersCommand>("sizing/reporters.ts");
+  const figures: Record<string, number> = {};
+  const watch = async (phase: string): Promise<void> => {
+    const { published, bytes, cpuPercent } = await watchIdle(cluster, WINDOW_MS);
+    figures[`${phase}_nats_messages_per_s`] = published;
+    figures[`${phase}_nats_bytes_per_s`] = bytes;
+    figures[`${phase}_cpu_percent`] = cpuPercent / replicas.length;
+  };
+  const largestMb = (): number => Math.max(...replicas.map(({ pid }) => residentBytes(pid) / 1e6));
+  const churn = (): Promise<void> =>
+    fleet.churn((REPLACEMENTS_PER_SECOND * WINDOW_MS) / 1_000, REPLACEMENTS_PER_SECOND);
   try {
     const before = await countersOf(cluster);
-    await registerFleet(cluster, fleet, size);
+    await fleet.grow(size);
+    await gossip.agree(size);
     const after = await countersOf(cluster);
+    figures["register_s"] = (after.atMs - before.atMs) / 1_000;
+    figures["register_nats_mb"] = (after.bytes - before.bytes) / 1e6;
     await delay(CALM_MS);
-    const idle = await watchIdle(cluster, WINDOW_MS);
-    return {
-      replica_mb: Math.max(...cluster.replicas.map(({ pid }) => residentBytes(pid) / 1e6)),
-      nats_mb: after.natsResidentBytes / 1e6,
-      register_s: (after.atMs - before.atMs) / 1_000,
-      register_nats_mb: (after.bytes - before.bytes) / 1e6,
-      idle_nats_messages_per_s: idle.published,
-      idle_nats_bytes_per_s: idle.bytes,
-      idle_cpu_percent: idle.cpuPercent / cluster.replicas.length,
-      agent_mb: (await agentBytes(cluster)) / 1e6,
-    };
+    await watch("idle");
+    await Promise.all([churn(), watch("churn")]);
+    figures["replica_mb"] = largestMb();
+    figures["agent_mb"] = (await agentBytes(replicas[0].address)) / 1e6;
+    say(`all instances get requests: ${JSON.stringify(figures)}`);
+    await reporters.ask({ addresses, instances: size });
+    await delay(BUSY_LEAD_MS);
+    const startMs = performance.now();
+    const churned = churn().then(() => performance.now() - startMs - WINDOW_MS);
+    await watch("busy");
+    figures["busy_backlog_ms"] = Math.max(0, await churned);
+    figures["busy_replica_mb"] = largestMb();
+    figures["nats_mb"] = (await countersOf(cluster)).natsResidentBytes / 1e6;
+    return figures;
   } finally {
-    await fleet.close();
-    await cluster.stop();
+    await reporters.close();
+    fleet.close();
+    await gossip.stop();
   }
 }
 
-async function agentBytes({ replicas }: Cluster): Promise<number> {
-  const subscribe = Array.from({ length: WATCHED_SERVICES }, (_, i) => serviceName(i));
-  const agent = await startAgent(ensureProgramBundle(), replicas[0].address, { subscribe });
+async function agentBytes(address: string): Promise<number> {
+  const subscribe = Array.from({ length: WATCHED_SERVICES }, (_, i) => `s${i}`);
+  const agent = await startAgent(ensureProgramBundle(), address, { subscribe });
   try {
     await waitUntilIdle(agent.pid);
     return residentBytes(agent.pid);
