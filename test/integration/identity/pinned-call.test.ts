@@ -1,9 +1,14 @@
+import { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import { IdentityServiceService } from "../../../src/gen/weir/v1/identity.ts";
 import { readJoinToken } from "../../../src/identity/core/token-text.ts";
 import { callPinned } from "../../../src/identity/member/identity-client.ts";
+import { isPlainReplicaChain } from "../../../src/identity/tls/replica-chain.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { TestCa } from "../../support/identity/certificates.ts";
 import { certified, portOf } from "../../support/identity/outside-server.ts";
 import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 
@@ -67,6 +72,17 @@ test("a server that only repeats the pinned roots gets no call, even with a memb
     await expect(calling).rejects.toThrow(/certificate/);
     expect(seen.calls).toBe(1);
   }
+});
+
+test("a chain under a team's own root is left to the TLS handshake, which knows its constraints", () => {
+  const folder = scratchFolder();
+  const root = new TestCa(folder, "root");
+  const sibling = new TestCa(folder, "sibling", root);
+  const leaf = new X509Certificate(
+    readFileSync(sibling.issue({ names: "DNS:control-plane.weir" }).cert),
+  );
+  Object.defineProperty(leaf, "issuerCertificate", { value: new X509Certificate(sibling.pem) });
+  expect(isPlainReplicaChain(leaf, root.pem, Date.now())).toBe(false);
 });
 
 test("a pinned call does not go to another server after the verified connection has broken [full]", async () => {
