@@ -89,6 +89,8 @@ export interface RegistryService {
   readonly knowledge: ReplicaKnowledge;
   /** @param read decodes the registration; if it throws, the registration is counted as rejected */
   register(caller: Principal, read: () => RegisterInput): InstanceRecord;
+  /** Resolves when a registration is on disk, unless the disk fails or is slow; `undefined` without a disk. */
+  trySave(record: InstanceRecord): Promise<void> | undefined;
   /** Returns the reasons why clients will be unable to reach an instance that `caller` has just registered. */
   warningsFor(caller: Principal, record: InstanceRecord): RegistrationWarning[];
   /** Checks a permission, for protocols that act on a registration without calling the other methods. */

@@ -15,6 +15,8 @@ import { drainingError, registerRefusalToError } from "./registry-errors.ts";
 import { toSavedTombstone, toSnapshotRecord } from "./saved-states.ts";
 import type { JournalEntry, RegistryStore } from "./store/registry-store.ts";
 
+const MAX_SAVE_WAIT_MS = 1_000;
+
 interface JournaledRegistryOptions extends RegistryOptions {
   /** A clock with the cluster's agreed wall time, used to timestamp first registrations. */
   readonly clock: Clock;
@@ -32,6 +34,10 @@ export class JournaledRegistry {
   readonly #store: RegistryStore;
   readonly #observers: RegistryObserver[] = [];
   readonly #reserved = new Map<ServiceKey, MeshError>();
+  readonly #saves = new WeakMap<
+    InstanceRecord,
+    Pick<InstanceRecord, "instance" | "defaults"> & { readonly done: Promise<void> }
+  >();
   #isClosed = false;
   /** The record being removed by a caller that journals the removal itself. */
   #ending: InstanceRecord | undefined;
@@ -151,6 +157,28 @@ export class JournaledRegistry {
   /** Journals a record whose client will not register again. Resolves when the record is on disk. */
   save(record: InstanceRecord): Promise<void> {
     return this.#journal({ kind: "register", record: toSnapshotRecord(this.records, record) });
+  }
+
+  /**
+   * Like `save`, but never rejects, and waits only briefly, because a registration must not depend on a full or slow disk.
+   * @returns `undefined` if there is nothing to wait for
+   */
+  trySave(record: InstanceRecord): Promise<void> | undefined {
+    if (this.#store.keepsNothing) return undefined;
+    const latest = this.#saves.get(record);
+    // Some clients repeat their registration instead of renewing it.
+    if (latest?.instance === record.instance && latest.defaults === record.defaults)
+      return latest.done;
+    const { promise: done, resolve } = Promise.withResolvers<void>();
+    const cancel = this.#clock.after(MAX_SAVE_WAIT_MS, resolve);
+    const entry = { kind: "register", record: toSnapshotRecord(this.records, record) } as const;
+    // `SnapshotScheduler` writes the record too, and reports a failing disk once.
+    void this.#store
+      .appendJournal(entry)
+      .then(resolve, () => resolve())
+      .then(cancel);
+    this.#saves.set(record, { instance: record.instance, defaults: record.defaults, done });
+    return done;
   }
 
   /** Rejects all further registrations. */

@@ -14,7 +14,7 @@ import type {
 } from "./store/registry-store.ts";
 import { isOfCopy, journalEntriesOf, UnsavedChanges } from "./unsaved-changes.ts";
 
-/** The time between two writes. Clients whose registrations are lost in a crash register again. */
+/** The time between two writes. The sessions that lose registrations in a crash register them again. */
 const WRITE_INTERVAL_MS = 1_000;
 
 /** The number of changed instances that are encoded at once, which takes 5 to 10 ms. */

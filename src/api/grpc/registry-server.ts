@@ -47,11 +47,13 @@ export function registryHandlers(
   return {
     register: unaryHandler((request, { principal }) => {
       const record = registry.register(principal, () => registrationFromWire(request, ""));
-      return toRegisterResponse(
+      const response = toRegisterResponse(
         record,
         registry.warningsFor(principal, record),
         registry.knowledge.isPartitioned,
       );
+      // Unlike the client of a session, this one does not notice a crash, and may never register again.
+      return registry.trySave(record)?.then(() => response) ?? response;
     }),
     renew: unaryHandler(({ leases }, { principal }) => {
       const keys = leaseKeysFromWire(leases, "leases");

@@ -57,6 +57,10 @@ export class RegistryReplica {
     return this.#options.registry.registerAlone(input);
   }
 
+  trySave(record: InstanceRecord): Promise<void> | undefined {
+    return this.#options.registry.trySave(record);
+  }
+
   /** Synchronous when this replica owns all of the leases. @throws MeshError NOT_SYNCED */
   renew(leases: readonly LeaseKey[]): LeaseResult[] | Promise<LeaseResult[]> {
     return this.#options.renewals.renew(leases);

@@ -1,10 +1,12 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { canMountTmpfs, SmallDisk } from "../../support/programs/small-disk.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { anInstance } from "../../support/registry/builders.ts";
 
 async function weir(...args: string[]): Promise<{ code: number | string; said: string }> {
   const process = new WeirProcess(args);
@@ -85,3 +87,14 @@ test.skipIf(!canMountTmpfs())(
     expect(await idsAt(again.at)).toEqual(["c"]);
   },
 );
+
+test("a server that is killed right after confirming a registration still has it", async () => {
+  const stateDir = scratchFolder();
+  const { process, at } = await aServer(stateDir);
+  const api = connectApi(at[1] ?? "");
+  onTestFinished(() => api.close());
+  const instance = anInstance({ id: "last", service: "orders" });
+  await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+  await process.end("SIGKILL");
+  expect(await idsAt((await aServer(stateDir)).at)).toEqual(["last"]);
+});

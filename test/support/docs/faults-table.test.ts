@@ -10,7 +10,7 @@ const WANTED = [
   ...Array.from({ length: 16 }, (_, i) => `B${i + 1}`),
   ...Array.from({ length: 10 }, (_, i) => `C${i + 1}`),
   ...Array.from({ length: 8 }, (_, i) => `D${i + 1}`),
-  ...["F1", "F2", "F3", "F4", "F5", "F6"],
+  ...["F1", "F2", "F3", "F4", "F5", "F6", "F7"],
 ];
 
 const rows = read("docs/reference/guarantees.md")

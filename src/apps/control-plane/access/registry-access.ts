@@ -66,6 +66,10 @@ export class RegistryAccess implements RegistryService {
     return this.#guard.admit(caller, read, (input) => this.#replica.register(input));
   }
 
+  trySave(record: InstanceRecord): Promise<void> | undefined {
+    return this.#replica.trySave(record);
+  }
+
   warningsFor({ peer }: Principal, record: InstanceRecord): RegistrationWarning[] {
     const resources = this.#discovery.resourcesOf(record.service.key);
     return registrationWarnings(record, {
