@@ -42,6 +42,13 @@ test.each([
   ["a caller's report counts once", [sent(1, ok(4)), served(1, ok(4)), served(2, ok(4))], 4, 0],
   ["a caller timed out", [sent(1, { failed: 2 }), served(1, { cancelled: 2 })], 0, 0],
   ["a caller could not connect", [sent(1, { failed: 5 }), served(1, ok(5))], 5, 0],
+  ["only the callers' rows are added up", [sent(1, { id: "", ...ok(7) }), served(1, ok(10))], 3, 0],
+  [
+    "only the instances' rows are added up",
+    [sent(1, ok(7)), served(1, { id: "", ...ok(10) })],
+    3,
+    0,
+  ],
   ["a caller's report is old", [sent(1, ok(10)), served(9, ok(10))], 10, 0],
   ["it is about another instance", [sent(1, { id: "b", ...ok(10) }), served(1, ok(10))], 10, 0],
 ])("traffic statistics count each request once when %s", (_name, reports, succeeded, failed) => {

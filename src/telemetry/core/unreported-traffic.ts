@@ -4,6 +4,7 @@ import { totalResultCount } from "./request-stats.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 import { ALARM_WINDOW } from "./stats-windows.ts";
 import {
+  ALL_INSTANCES,
   EMPTY_OUTBOUND,
   type EndpointTraffic,
   type OutboundTraffic,
@@ -86,10 +87,17 @@ export class UnreportedTrafficFinder {
     // A report counts until the first call after this time, which comes up to a second later.
     const isKept = ({ atMs }: Sent): boolean => nowMs - atMs < 2 * skewMs + 1_000;
     const found = [...due].flatMap(([key, served]) =>
-      this.#unreported(served, (id) => this.#sent.get(key)?.get(id)?.filter(isKept) ?? []),
+      this.#unreported(served, (id) => this.#sentTo(key, id).filter(isKept)),
     );
     if (nowMs - this.#sweptAtMs >= skewMs) this.#sweep(isKept, nowMs);
     return found;
+  }
+
+  /** The replica of the callers, or that of the instance, may have added up the rows of all instances. */
+  #sentTo(key: string, id: string): readonly Sent[] {
+    const byId = this.#sent.get(key);
+    if (id === ALL_INSTANCES) return [...(byId?.values() ?? [])].flat();
+    return (byId?.get(id) ?? []).concat(byId?.get(ALL_INSTANCES) ?? []);
   }
 
   #sweep(isKept: (sent: Sent) => boolean, nowMs: number): void {

@@ -26,3 +26,19 @@ test("request counts are derived from attempt counts in a report from an earlier
     "1 no_response",
   ]);
 });
+
+test("sums that overflow their fields are sent as the largest value", () => {
+  const huge = 2 ** 32;
+  const counts = { succeeded: huge, failed: huge, cancelled: huge, clientErrors: huge };
+  const gauges = { inFlight: huge, ejectedBy: huge, latency: [huge, huge, huge] };
+  const routes = [{ rule: "r", backend: "b", succeeded: huge, failed: huge, latencySumMs: 0 }];
+  const callers = [{ id: "", address: "", allowed: huge, refused: huge, audited: huge }];
+  const endpoints = [{ ...counts, ...gauges }];
+  const sent = aTrafficReport({ endpoints, retries: huge, unavailable: huge, routes });
+  const served = { ...aTrafficReport({ isServed: true }), callers };
+  const decoded = [...trafficCodec.encode([sent, served])].flatMap(trafficCodec.decode);
+  expect(decoded).toMatchObject([
+    { retries: huge - 1, endpoints: [{ failed: huge - 1 }], routes: [{ failed: huge - 1 }] },
+    { callers: [{ allowed: huge - 1 }] },
+  ]);
+});

@@ -44,14 +44,29 @@ function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
   const fields = { ...EMPTY_OUTBOUND, ...EMPTY_INBOUND, ...traffic };
   return {
     ...fields,
+    retries: uint32(fields.retries),
+    unavailable: uint32(fields.unavailable),
     requests: traffic.requests.map((row) => ({
-      ...row,
+      operation: row.operation,
+      endpoint: row.endpoint,
       outcome: outcomeToWire(row.outcome),
-      latency: [...row.latency],
+      cause: row.cause,
+      count: uint32(row.count),
+      latency: row.latency.map(uint32),
+      latencySumMs: row.latencySumMs,
     })),
     countsRequests: true,
-    routes: [...fields.routes],
-    callers: [...fields.callers],
+    routes: fields.routes.map((row) => ({
+      ...row,
+      succeeded: uint32(row.succeeded),
+      failed: uint32(row.failed),
+    })),
+    callers: fields.callers.map((row) => ({
+      ...row,
+      allowed: uint32(row.allowed),
+      refused: uint32(row.refused),
+      audited: uint32(row.audited),
+    })),
     openPorts: [...fields.openPorts],
     endpoints: traffic.endpoints.map(endpointToWire),
   };
@@ -60,11 +75,17 @@ function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
 function endpointToWire(endpoint: EndpointTraffic): EndpointMessage {
   const { latency, latencyLower } = toWholeBuckets(endpoint.latency);
   return {
-    ...endpoint,
-    refused: endpoint.clientErrors,
+    id: endpoint.id,
+    succeeded: uint32(endpoint.succeeded),
+    failed: uint32(endpoint.failed),
+    cancelled: uint32(endpoint.cancelled),
+    refused: uint32(endpoint.clientErrors),
+    inFlight: uint32(endpoint.inFlight),
+    ejectedBy: uint32(endpoint.ejectedBy),
+    latencySumMs: endpoint.latencySumMs,
     connections: endpoint.connections && connectionsToWire(endpoint.connections),
-    latency: withoutEmptyEnd(latency),
-    latencyLower: withoutEmptyEnd(latencyLower),
+    latency: withoutEmptyEnd(latency).map(uint32),
+    latencyLower: withoutEmptyEnd(latencyLower).map(uint32),
   };
 }
 
@@ -120,9 +141,12 @@ function endpointFromWire(message: EndpointMessage): EndpointTraffic {
   };
 }
 
-/** Clamps the counts, because the encoder throws for a value that overflows its field. */
+/** Clamps a count, because the encoder throws for a sum that overflows its field. */
+function uint32(count: number): number {
+  return Math.min(count, 0xffff_ffff);
+}
+
 function connectionsToWire(counts: ConnectionCounts): ConnectionTraffic {
-  const uint32 = (count: number): number => Math.min(count, 0xffff_ffff);
   const uint64 = (count: number): bigint => BigInt(Math.min(count, Number.MAX_SAFE_INTEGER));
   const closed = Object.entries(counts.closed).filter(([, count]) => count > 0);
   return {

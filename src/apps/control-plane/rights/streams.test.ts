@@ -150,7 +150,7 @@ test("an agent cannot report traffic on behalf of another service", () => {
   clock.advance(10);
   const sums: string[] = [];
   plane.traffic.listen({
-    follows: () => true,
+    needsInstancesOf: () => true,
     reported: (sum) => sums.push(sum.isServed ? "served" : sum.source),
   });
   const report = {

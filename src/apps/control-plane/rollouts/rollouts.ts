@@ -71,7 +71,10 @@ export class Rollouts {
     delivery.follow(ROLLOUT, (service, spec) => this.#changed(service, spec));
     delivery.follow(POLICY, (service, spec) => this.#policyChanged(service, spec?.rollout));
     traffic.listen({
-      follows: (key) => this.followed.has(key),
+      needsInstancesOf: (key) => {
+        const rollout = this.followed.get(key);
+        return rollout !== undefined && !isRolloutFinished(rollout.spec);
+      },
       reported: (sum) =>
         this.followed.get(serviceKey(sum.namespace, sum.service))?.count(sum, clock.nowMs()),
     });

@@ -58,7 +58,7 @@ test("in a fleet with too many busy instances, services keep exact totals, and f
   const pair = new ReplicaPair();
   const [one, two] = [pair.start("one"), pair.start("two")];
   const [first, followed] = [serviceKey("default", "svc-0000"), serviceKey("default", "svc-0119")];
-  one.traffic.listen({ follows: (key) => key === followed, reported() {} });
+  one.traffic.listen({ needsInstancesOf: (key) => key === followed, reported() {} });
   await pair.pass(3_000);
   const instancesOf = (key: typeof first) => two.traffic.of(key)?.endpoints(pair.clock.nowMs());
   for (let second = 0; second < 2; second++) {
@@ -84,7 +84,7 @@ test("in a fleet with too many busy services, the last ones lose their totals, b
   const pair = new ReplicaPair();
   const [one, two] = [pair.start("one"), pair.start("two")];
   await pair.pass(3_000);
-  reportFleet(one, 4_000, 1);
+  reportFleet(one, 7_000, 1);
   const caller = {
     id: "spiffe://mesh/ns/default/sa/web",
     address: "",
@@ -95,7 +95,7 @@ test("in a fleet with too many busy services, the last ones lose their totals, b
   one.traffic.reported({ ...EMPTY_INBOUND, namespace: "default", service: "z", callers: [caller] });
   await pair.pass(2_000);
   const names = two.traffic.store.services().map(([key]) => key);
-  expect([names.length, names.at(-1)]).toEqual([3_333, "default/svc-3332"]);
+  expect([names.length, names.at(-1)]).toEqual([6_666, "default/svc-6665"]);
   expect(two.traffic.store.callers.callersOf(serviceKey("default", "z"))).toMatchObject([caller]);
 });
 

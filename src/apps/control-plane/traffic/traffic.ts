@@ -22,10 +22,10 @@ import type { TopicPeers } from "../topic.ts";
 /** How often agents' reports are summed and sent to the other replicas. */
 const SHARE_MS = 1_000;
 
-/** Receives each replica's traffic totals for some services, as counted by callers and by serving instances. */
+/** Receives each replica's traffic totals, as counted by callers and by serving instances. */
 export interface TrafficListener {
-  /** A followed service keeps all of its rows, however large the fleet is. */
-  follows(key: ServiceKey): boolean;
+  /** Such a service keeps all of its rows, however large the fleet is. */
+  needsInstancesOf(key: ServiceKey): boolean;
   reported(sum: ServiceTraffic): void;
 }
 
@@ -62,7 +62,7 @@ export class MeshTraffic {
       drops.add("traffic_row", 1, cause, { service });
     this.store = new TrafficStore(dropsOf);
     this.#own = new BudgetedTally(dropsOf, (key) =>
-      this.#listeners.some((one) => one.follows(key)),
+      this.#listeners.some((one) => one.needsInstancesOf(key)),
     );
     this.#registry = registry;
     this.clock = clock;
@@ -158,8 +158,7 @@ export class MeshTraffic {
       this.store.record(sum, isOwn ? "all" : "none", nowMs);
       if (!sum.isServed) this.#noteMissed(sum);
       this.#unreported.add(sum, nowMs, isOwn);
-      const key = serviceKey(sum.namespace, sum.service);
-      for (const listener of this.#listeners) if (listener.follows(key)) listener.reported(sum);
+      for (const listener of this.#listeners) listener.reported(sum);
     }
   }
 }

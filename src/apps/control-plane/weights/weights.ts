@@ -53,7 +53,10 @@ export class ServiceWeights implements RegistryObserver {
       isAuto,
       changed: (key) => this.#due.add(key),
     });
-    options.traffic.listen({ follows: isAuto, reported: (sum) => this.#controller.reported(sum) });
+    options.traffic.listen({
+      needsInstancesOf: isAuto,
+      reported: (sum) => this.#controller.reported(sum),
+    });
     options.discovery.weighWith((key, endpoint) => this.#weigh(key, endpoint));
   }
 
