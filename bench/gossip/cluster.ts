@@ -19,21 +19,20 @@ export class GossipCluster {
     this.link = link;
   }
 
-  /** @param isLinked whether the replicas use the link. Without it, they connect to NATS directly. */
-  static async start(main: string, isLinked: boolean): Promise<GossipCluster> {
+  /** @param isObserved whether the replicas use the link, and sample their turns. Both take CPU time. */
+  static async start(main: string, isObserved: boolean): Promise<GossipCluster> {
     const link = Promise.withResolvers<NatsLink>();
     const started = await startCluster({
       main,
-      preload: "lag-on-signal.ts",
       hasState: true,
       settleAfter: "3s",
       flags: ["--retention", `${RETENTION_MS}ms`],
       async reach(natsUrl) {
-        link.resolve(NatsLink.start(natsUrl, isLinked));
+        link.resolve(NatsLink.start(natsUrl, isObserved));
         return (await link.promise).url;
       },
       // Loading the program is not a turn that clients wait for.
-      onLoaded: longestTurnOf,
+      ...(isObserved && { preload: "lag-on-signal.ts", onLoaded: longestTurnOf }),
     });
     const cluster = new GossipCluster(started, await link.promise);
     await cluster.agree(0);

@@ -5,7 +5,7 @@ import { Health, Instance } from "../../src/gen/weir/v1/types.ts";
 import { openSession, type Session } from "../register/session.ts";
 
 const SESSIONS_PER_REPLICA = 10;
-export const INSTANCES_PER_SERVICE = 20;
+const INSTANCES_PER_SERVICE = 20;
 
 /** An instance with three labels, whose address is on this machine because replicas may probe it. */
 export function fleetInstance(
@@ -50,8 +50,9 @@ export class Fleet {
   }
 
   /** Registers instances in all sessions at once, until the fleet has this size. */
-  async grow(size: number): Promise<void> {
-    const added = Array.from({ length: size - this.size }, () => fleetInstance(this.#madeCount++));
+  async grow(size: number, perService = INSTANCES_PER_SERVICE): Promise<void> {
+    const next = (n: number): Instance => fleetInstance(n, `s${Math.floor(n / perService)}`);
+    const added = Array.from({ length: size - this.size }, () => next(this.#madeCount++));
     this.size = size;
     await Promise.all(
       this.#members.map((member, index, { length }) => {

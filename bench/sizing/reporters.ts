@@ -9,18 +9,18 @@ import {
 } from "../../src/gen/weir/v1/discovery.ts";
 import { EMPTY_INBOUND, type ServiceTraffic } from "../../src/telemetry/core/traffic-report.ts";
 import { trafficToWire } from "../../src/telemetry/wire/traffic.ts";
-import { INSTANCES_PER_SERVICE } from "../gossip/fleet.ts";
 import { serveRemote } from "../remote.ts";
 import { trafficOf } from "../telemetry/traffic.ts";
 import { identity, WATCH_PATH } from "../watch/protocol.ts";
 
 /** The interval that the replicas of a large fleet ask for. */
 const REPORT_SECONDS = 3;
-const SERVICES_PER_STREAM = 10;
+const SERVICES_PER_STREAM = 5;
 
 export interface ReportersCommand {
   readonly addresses: readonly string[];
-  readonly instances: number;
+  readonly serviceCount: number;
+  readonly perService: number;
 }
 
 function encode(message: WatchRequest["message"]): Buffer {
@@ -28,10 +28,10 @@ function encode(message: WatchRequest["message"]): Buffer {
 }
 
 /** Each replica hears of calls to all instances of the service, and from a third of the instances themselves. */
-function reportsOf(service: number, replica: number): ServiceTraffic[] {
-  const sample = trafficOf(`s${service}`, "default/web", INSTANCES_PER_SERVICE);
+function reportsOf(service: number, replica: number, perService: number): ServiceTraffic[] {
+  const sample = trafficOf(`s${service}`, "default/web", perService);
   const idOf = (name: string): string =>
-    `i-${service * INSTANCES_PER_SERVICE + Number(name.split("-").at(-1))}`;
+    `i-${service * perService + Number(name.split("-").at(-1))}`;
   const endpoints = sample.endpoints.map((one) => ({ ...one, id: idOf(one.id) }));
   const requests = sample.requests.flatMap((row, i) =>
     // One report in ten of an instance has a failure.
@@ -54,7 +54,12 @@ function reportsOf(service: number, replica: number): ServiceTraffic[] {
 }
 
 /** Resolves when the stream has its endpoint lists. */
-function report(address: string, replica: number, services: readonly number[]): Promise<void> {
+function report(
+  address: string,
+  replica: number,
+  services: readonly number[],
+  perService: number,
+): Promise<void> {
   const client = new Client(`ipv4:${address}`, credentials.createInsecure());
   const call = client.makeBidiStreamRequest(WATCH_PATH, identity, identity);
   const hello = {
@@ -69,7 +74,7 @@ function report(address: string, replica: number, services: readonly number[]): 
   }));
   call.write(encode({ $case: "hello", value: hello }));
   call.write(encode({ $case: "subscribe", value: { all: false, subscriptions } }));
-  const traffic = services.flatMap((service) => reportsOf(service, replica));
+  const traffic = services.flatMap((service) => reportsOf(service, replica, perService));
   const bytes = encode({ $case: "traffic", value: trafficToWire(traffic) });
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   call.on("error", reject);
@@ -87,10 +92,12 @@ function report(address: string, replica: number, services: readonly number[]): 
   return promise;
 }
 
-serveRemote<ReportersCommand>(async ({ addresses, instances }) => {
-  const services = [...Array(instances / INSTANCES_PER_SERVICE).keys()];
+serveRemote<ReportersCommand>(async ({ addresses, serviceCount, perService }) => {
+  const services = [...Array(serviceCount).keys()];
   for (let first = 0; first < services.length; first += SERVICES_PER_STREAM) {
     const some = services.slice(first, first + SERVICES_PER_STREAM);
-    await Promise.all(addresses.map((address, replica) => report(address, replica, some)));
+    await Promise.all(
+      addresses.map((address, replica) => report(address, replica, some, perService)),
+    );
   }
 });

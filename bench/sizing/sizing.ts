@@ -11,7 +11,10 @@ import { Remote } from "../remote.ts";
 import type { BenchResult } from "../result.ts";
 import type { ReportersCommand } from "./reporters.ts";
 
-const SIZES = [100, 10_000, 100_000, 250_000];
+const SIZES = [100, 5_000, 100_000, 250_000];
+
+const MAX_SERVICES = 500;
+const MIN_PER_SERVICE = 20;
 
 const WINDOW_MS = 10_000;
 const REPLACEMENTS_PER_SECOND = 20;
@@ -19,7 +22,7 @@ const REPLACEMENTS_PER_SECOND = 20;
 /** The statistics keep the reports of this time, so their memory has reached its level after it. */
 const BUSY_LEAD_MS = 20_000;
 
-/** The measured agent calls this many services, of 20 instances each. */
+/** The measured agent calls this many services. */
 const WATCHED_SERVICES = 5;
 
 interface SizingOptions {
@@ -45,6 +48,7 @@ async function measure(size: number, say: SizingOptions["say"]): Promise<Record<
   const { cluster, addresses, replicas } = gossip;
   const fleet = await Fleet.open(addresses);
   const reporters = new Remote<ReportersCommand>("sizing/reporters.ts");
+  const perService = Math.max(MIN_PER_SERVICE, size / MAX_SERVICES);
   const figures: Record<string, number> = {};
   const watch = async (phase: string): Promise<void> => {
     const { published, bytes, cpuPercent } = await watchIdle(cluster, WINDOW_MS);
@@ -57,7 +61,7 @@ async function measure(size: number, say: SizingOptions["say"]): Promise<Record<
     fleet.churn((REPLACEMENTS_PER_SECOND * WINDOW_MS) / 1_000, REPLACEMENTS_PER_SECOND);
   try {
     const before = await countersOf(cluster);
-    await fleet.grow(size);
+    await fleet.grow(size, perService);
     await gossip.agree(size);
     const after = await countersOf(cluster);
     figures["register_s"] = (after.atMs - before.atMs) / 1_000;
@@ -68,7 +72,7 @@ async function measure(size: number, say: SizingOptions["say"]): Promise<Record<
     figures["replica_mb"] = largestMb();
     figures["agent_mb"] = (await agentBytes(replicas[0].address)) / 1e6;
     say(`all instances get requests: ${JSON.stringify(figures)}`);
-    await reporters.ask({ addresses, instances: size });
+    await reporters.ask({ addresses, serviceCount: size / perService, perService });
     await delay(BUSY_LEAD_MS);
     const startMs = performance.now();
     const churned = churn().then(() => performance.now() - startMs - WINDOW_MS);
