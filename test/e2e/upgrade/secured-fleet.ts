@@ -87,11 +87,16 @@ export class SecuredFleet {
     return { resources, mode, revoked };
   }
 
-  /** Reads the replica's state through the gRPC API, as the operator. */
-  async readWithApi({ grpc }: UpgradedReplica): Promise<StoredState> {
+  /** Opens the replica's gRPC API as the operator. */
+  async connect({ grpc }: UpgradedReplica): Promise<ReturnType<typeof connectApi>> {
     const folder = join(this.stage.directory, DEFAULT_IDENTITY_DIR);
     const member = await loadIdentity({ addresses: [grpc], clock, log, folder });
-    const api = connectApi(grpc, openControlPlaneAccess({ member }, clock, log));
+    return connectApi(grpc, openControlPlaneAccess({ member }, clock, log));
+  }
+
+  /** Reads the replica's state through the gRPC API. */
+  async readWithApi(replica: UpgradedReplica): Promise<StoredState> {
+    const api = await this.connect(replica);
     try {
       const { resources } = await api.resources.listResources({ kind: "", namespace: "" });
       const { trust } = await api.identity.getAuthority({});

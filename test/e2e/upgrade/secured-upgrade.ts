@@ -5,6 +5,7 @@ import { LOADED_SERVICE, type RunOutcome, type RunScale } from "../harness/scale
 import type { Stage } from "../harness/stage.ts";
 import { SecuredFleet } from "./secured-fleet.ts";
 import { SecuredLedger } from "./secured-ledger.ts";
+import { startChurn } from "./upgrade-churn.ts";
 import { startLoad } from "./upgrade-load.ts";
 import { findStorageProblems, type UpgradedReplica, upgradeOrderOf } from "./upgrade-processes.ts";
 import { type Release, readRelease } from "./upgrade-release.ts";
@@ -19,7 +20,7 @@ const POLL_EVERY_MS = 200;
 const STEP_LIMIT_MS = 180_000;
 
 /**
- * Upgrades three replicas and four agents of a strict cluster one by one under load during a rollout, and then
+ * Upgrades three replicas and four agents of a strict cluster one by one under load and churn during a rollout, and then
  * downgrades them. Each replaced replica receives resource and credential changes, so that each release reads the
  * other's data.
  */
@@ -35,6 +36,7 @@ export async function runSecuredUpgrade(
   await spread(ledger);
   stage.note("a strict cluster runs the earlier release, with a rollout");
   const finish = startLoad(stage, scale, callers);
+  const churn = await startChurn(fleet, ledger);
   // Interleaves callers and servers, so that each release's callers are tested against the other release's servers.
   const agents = callers.flatMap((caller, at) => [caller, ...servers.slice(at, at + 1)]);
   const order = upgradeOrderOf(scale, replicas, agents);
@@ -48,6 +50,7 @@ export async function runSecuredUpgrade(
       stage.note(`${one.id} went ${way}`);
       const replica = replicas.find((candidate) => candidate === one);
       if (replica === undefined) continue;
+      await churn.audit(`after ${one.id} went ${way}`);
       fleet.release = release;
       await ledger.change(replica, `${way}-${replica.id}`);
       if (replica === replicas[1]) await fleet.weir(["ca", "rotate", "--issuers"], [replica]);
@@ -55,6 +58,8 @@ export async function runSecuredUpgrade(
     }
     if (!scale.isSmall) await nextStep(fleet, ledger, `after all went ${way}`);
   }
+  await churn.audit("at the end");
+  await churn.stop();
   await fleet.weir(["rollout", "promote", LOADED_SERVICE, "--deadline=60s"]);
   const bearer = await fleet.bearer();
   const problems = await Promise.all(replicas.map((one) => findStorageProblems(one, bearer)));
