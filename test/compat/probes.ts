@@ -193,7 +193,12 @@ export const OUTPUT_PROBES: readonly OutputProbe[] = [
     snapshot: "metrics",
     read: async ({ at }) => familiesOf(await page(at.agent, "/metrics")),
   },
-  { name: "source", snapshot: "metrics", read: async () => sourceLiterals(/weir_[a-z0-9_]+/) },
+  // `weir_docker` is a table of nftables.
+  {
+    name: "source",
+    snapshot: "metrics",
+    read: async () => sourceLiterals(/weir_(?!docker")[a-z0-9_]+/),
+  },
 ];
 
 export async function readProbeLines(probe: OutputProbe, mesh: SampleMesh): Promise<string[]> {

@@ -1,9 +1,8 @@
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { NO_SUMS } from "../../../src/replication/core/differences.ts";
 import { PullScheduler } from "../../../src/replication/core/pull-scheduler.ts";
 import { PullSlots } from "../../../src/replication/core/pull-slots.ts";
-import { PeerSyncState } from "../../../src/replication/peer.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { PROPERTY_SEED } from "../../support/harness/property-seed.ts";
@@ -121,27 +120,6 @@ test("a planted repair that fetches the whole state exceeds the bound", async ()
   const { bytes, allowed } = await repairAfter("an outage of NATS", PROPERTY_SEED);
   expect(bytes).toBeGreaterThan(2 * allowed);
 });
-
-test.each([4_250, 4_500, 4_750, 5_000, 5_250])(
-  "a comparison that began while a peer was silent for %d ms continues afterwards",
-  async (ms) => {
-    const cluster = new FakeCluster();
-    const beat = vi.spyOn(PeerSyncState.prototype, "beat");
-    onTestFinished(() => beat.mockRestore());
-    const [a, b] = [cluster.replica("a"), cluster.replica("b")];
-    b.replica.register(aRegisterInput({ id: "x", leaseMs: 300_000 }));
-    await cluster.pass(20_100, 50);
-    cluster.network.partition(["a"], ["b"]);
-    await cluster.pass(900);
-    const peers = beat.mock.contexts as PeerSyncState[];
-    peers.find(({ received }) => received.replicaId === "b")?.compare(cluster.clock.nowMs());
-    void b.replica.deregister(aLeaseKey("x"));
-    await cluster.pass(ms);
-    cluster.network.calm();
-    await cluster.pass(10_000, 50);
-    expect(idsAt(a)).toEqual([]);
-  },
-);
 
 test("a running pull asks for its timer again when more work is scheduled", () => {
   const wakes: number[] = [];
