@@ -72,14 +72,9 @@ export class PeerInstanceBackup implements SavedCopies {
     this.isOutdated = true;
     const knowing = heard.filter(({ flags }) => isOld || flags.isSettled);
     if (isOld && heard.some(({ flags }) => flags.isSettled)) return;
-    const missing = this.#latestOf(messages).filter(({ service, id, state }) => {
-      // Skip an instance id with many former processes, because the saved process's tombstone may have been dropped.
-      if (registry.records.stateOf(service, id).length > MAX_FORMER_PROCESSES) return false;
-      const owner = servedProcessOf(state)?.attachment.owner.replicaId;
-      if (owner === undefined || owner === registry.replicaId) return false;
-      return !knowing.some(({ origin }) => origin.replicaId === owner);
-    });
-    this.#merge(missing);
+    const isMissing = (owner: string): boolean =>
+      owner !== registry.replicaId && !knowing.some(({ origin }) => origin.replicaId === owner);
+    this.#merge(this.#entriesOf(messages, isMissing));
   }
 
   journalEntriesOf(changes: readonly StoredChange[]): JournalEntry[] {
@@ -106,30 +101,59 @@ export class PeerInstanceBackup implements SavedCopies {
   }
 
   /** Merges saved entries. Replicates the new ones, because the comparisons with peers have already finished. */
-  #merge(entries: readonly StateEntry[]): void {
+  #merge(entries: Iterable<StateEntry>): void {
     const { replicator, registry, log } = this.#options;
-    const news = entries.filter((entry) => replicator.incoming.merge(entry).isNews);
-    if (news.length === 0) return;
-    for (const { service, id } of news) replicator.own.written(service, id);
+    const news = new Set<string>();
+    for (const entry of entries) {
+      const { service, id } = entry;
+      // Skip an instance id with many former processes, because the saved process's tombstone may have been dropped.
+      if (registry.records.stateOf(service, id).length > MAX_FORMER_PROCESSES) continue;
+      if (!replicator.incoming.merge(entry).isNews) continue;
+      news.add(keyOf(entry));
+      replicator.own.written(service, id);
+    }
+    if (news.size === 0) return;
     registry.publish();
-    log.info({ count: news.length }, "restored the saved instances of other replicas");
+    log.info({ count: news.size }, "restored the saved instances of other replicas");
   }
 
-  /** Joins the states of each instance, because the journal's messages update those of the file. */
-  #latestOf(messages: readonly Uint8Array[]): StateEntry[] {
-    const latest = new Map<string, StateEntry>();
+  /**
+   * Yields the saved instances whose owners are missing. An instance's states are joined, because the journal's messages
+   * update those of the file. The messages are decoded twice, because the heap may have no room for a second registry.
+   */
+  *#entriesOf(
+    messages: readonly Uint8Array[],
+    isMissing: (owner: string) => boolean,
+  ): Iterable<StateEntry> {
+    const spans = new Map<string, { first: number; last: number; isWanted: boolean }>();
+    for (const [at, entry] of this.#decode(messages)) {
+      const owner = servedProcessOf(entry.state)?.attachment.owner.replicaId;
+      const first = spans.get(keyOf(entry))?.first ?? at;
+      // The registry restores tombstones itself, unless it had forgotten them.
+      if (owner === undefined) spans.delete(keyOf(entry));
+      else spans.set(keyOf(entry), { first, last: at, isWanted: isMissing(owner) });
+    }
+    if (!spans.values().some(({ isWanted }) => isWanted)) return;
+    const earlier = new Map<string, StateEntry["state"]>();
+    for (const [at, entry] of this.#decode(messages)) {
+      const key = keyOf(entry);
+      const span = spans.get(key);
+      if (!span?.isWanted || at < span.first) continue;
+      const state = joinStates(earlier.get(key) ?? [], entry.state);
+      earlier.set(key, state);
+      if (at < span.last) continue;
+      earlier.delete(key);
+      yield { ...entry, state };
+    }
+  }
+
+  /** Yields the entries with their positions. */
+  *#decode(messages: readonly Uint8Array[]): Iterable<[number, StateEntry]> {
+    let at = 0;
     for (const bytes of messages) {
       const message = this.#options.codec.decode(bytes);
-      for (const entry of message?.type === "changes" ? message.entries : []) {
-        const key = `${entry.service}/${entry.id}`;
-        const former = latest.get(key);
-        // The registry restores tombstones itself, unless it had forgotten them.
-        const hasEnded = servedProcessOf(entry.state) === undefined;
-        if (hasEnded) latest.delete(key);
-        else latest.set(key, { ...entry, state: joinStates(former?.state ?? [], entry.state) });
-      }
+      for (const entry of message?.type === "changes" ? message.entries : []) yield [at++, entry];
     }
-    return [...latest.values()];
   }
 
   #encode(entries: readonly StateEntry[]): Uint8Array {
@@ -149,4 +173,8 @@ export class PeerInstanceBackup implements SavedCopies {
       if (entries.length > 0) yield this.#encode(entries);
     }
   }
+}
+
+function keyOf({ service, id }: StateEntry): string {
+  return `${service}/${id}`;
 }

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { RegisterRequest, RegistryServiceClient } from "../../../src/gen/weir/v1/registry.ts";
 import { Instance } from "../../../src/gen/weir/v1/types.ts";
 import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
@@ -25,15 +26,19 @@ function requestOf(n: number): RegisterRequest {
   return { ...RegisterRequest.decode(new Uint8Array()), instance };
 }
 
-test("a server that is nearly out of memory refuses additional instances, and keeps serving", async () => {
+test("a server that is nearly out of memory refuses additional instances, keeps serving, and can restart", async () => {
   const [address, admin] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
-  const server = new WeirProcess(["server", "--listen", address, "--admin", admin], {
-    env: { NODE_OPTIONS: "--max-old-space-size=96" },
-  });
-  onTestFinished(async () => {
-    await server.end("SIGKILL");
-  });
-  await server.line(/the control plane is up/);
+  const flags = ["--listen", address, "--admin", admin, "--state-dir", scratchFolder()];
+  const start = async () => {
+    const env = { NODE_OPTIONS: "--max-old-space-size=96" };
+    const started = new WeirProcess(["server", ...flags], { env });
+    onTestFinished(async () => {
+      await started.end("SIGKILL");
+    });
+    await started.line(/the control plane is up/);
+    return started;
+  };
+  const server = await start();
   const client = new RegistryServiceClient(address, credentials.createInsecure());
   onTestFinished(() => client.close());
   const register = (n: number) => promisify(client.register).call(client, requestOf(n));
@@ -55,4 +60,11 @@ test("a server that is nearly out of memory refuses additional instances, and ke
     return (await (await fetch(`http://${admin}/findings`)).text()).includes("memory-full");
   });
   expect(server.child.exitCode).toBeNull();
+
+  const held = async () =>
+    (await (await fetch(`http://${admin}/status`)).json()) as { instanceCount: number };
+  const { instanceCount } = await held();
+  await server.end("SIGKILL");
+  await start();
+  expect(await held()).toMatchObject({ instanceCount });
 });
