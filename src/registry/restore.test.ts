@@ -82,6 +82,23 @@ test("a restart restores instances, and keeps acknowledged drains and deregistra
   expect(() => plane.replica.register(input("b"))).toThrow(/deregistered and cannot come back/);
 });
 
+test.each([
+  ["of a cluster", 59, [{ replicaId: "peer" }], ["a", "c"]],
+  ["of a cluster", 61, [{ replicaId: "peer" }], ["a"]],
+  ["without peers", 61, [], ["a", "c"]],
+])(
+  "a replica %s that was stopped for %d minutes restores no instance whose removal its peers may have forgotten",
+  async (_, minutes, peers, expected) => {
+    const store = new MemoryStore();
+    const clock = new FakeClock();
+    await firstRun(store, clock);
+    store.header = { ...store.header, peers } as unknown as SnapshotHeader;
+    clock.wallStepMs = minutes * 60_000;
+    const { registry } = aControlPlane(clock, { store }).replica;
+    expect(["a", "b", "c"].filter((id) => registry.find(aLeaseKey(id)))).toEqual(expected);
+  },
+);
+
 test("a lease restored after a restart does not expire before the replica has settled", async () => {
   const store = new MemoryStore();
   const clock = new FakeClock();

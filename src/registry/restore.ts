@@ -1,3 +1,4 @@
+import { CONSUL_NATIVE_PREFIX } from "../shared/core/consul-metadata.ts";
 import { MIRRORED_FROM_KEY } from "../shared/core/mirrored-instance.ts";
 import { serviceKey } from "../shared/core/names.ts";
 import { isPlausibleEpoch } from "../shared/core/origin.ts";
@@ -16,6 +17,9 @@ import type { LoadedState, SnapshotRecord } from "./store/registry-store.ts";
 
 /** The range of the clock-based epoch offset. Restarts within one minute get different epochs. */
 const EPOCH_SPREAD_MS = 60_000;
+
+/** An idle replica notes every five minutes that it runs, and a lease lasts at most five more. */
+const MIN_OUTDATED_MS = 600_000;
 
 /**
  * Returns the epoch for this run, above the saved epoch. If the wall clock is behind the saved epoch, a clock-based
@@ -66,11 +70,35 @@ export function restoreRegistry(
     const then = { nowMs, wallMs: Math.min(time.wallMs, hlcWallMs(ended.end?.hlc ?? 0)) };
     registry.merge(end.serviceKey, end.instanceId, [ended], then);
   }
-  const groups = restoreInstances(registry, savedRecordsOf(loaded), time, settlesAtMs);
+  const records = savedRecordsOf(loaded);
+  const decided = new Set(drains.map(({ registrationId }) => registrationId));
+  const kept = isOutdated(loaded, registry.retentionMs, wallMs)
+    ? records.filter((one) => !comesBack(one, decided))
+    : records;
+  const groups = restoreInstances(registry, kept, time, settlesAtMs);
   for (const entry of drains) restoreDecision(registry, entry, time);
   for (const group of groups) registry.leases.add(group);
   for (const record of registry.unowned.group.members()) registry.suspect(record, time.nowMs);
   return registry.instanceCount;
+}
+
+/** Whether peers may have removed saved instances while this replica was away, and may have forgotten that since. */
+function isOutdated(
+  { header, peerCopies, journal }: LoadedState,
+  retentionMs: number,
+  wallMs: number,
+): boolean {
+  if (header === undefined || !header.peers?.length) return false;
+  const marks = [header, peerCopies, journal.findLast((entry) => entry.kind === "copies")];
+  const ranAtMs = Math.max(...marks.map((one) => one?.savedAtWallMs ?? 0));
+  return wallMs - ranAtMs > Math.max(retentionMs, MIN_OUTDATED_MS);
+}
+
+/** Whether a living instance would return by itself, and unchanged. A Consul client registers once, and a drain would be lost. */
+function comesBack(saved: SnapshotRecord, decided: ReadonlySet<string>): boolean {
+  const { native = "", registrationId } = saved.instance;
+  const hasDecision = saved.isDraining || decided.has(registrationId);
+  return !hasDecision && !native.startsWith(CONSUL_NATIVE_PREFIX);
 }
 
 /** @returns the lease groups of the restored instances, one per lease duration */
