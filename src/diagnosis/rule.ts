@@ -112,7 +112,9 @@ export function isWithoutNats({ cluster }: MeshFacts): boolean {
 
 /** Builds a `weir` command that targets the checked control plane. @param command for example `agents` */
 export function weirCommand({ target }: MeshFacts, command: string): string {
-  return `weir ${command}${target.flags}`;
+  // The flags must precede a comment, or the shell would ignore them.
+  const commentAt = command.includes("    # ") ? command.indexOf("    # ") : command.length;
+  return `weir ${command.slice(0, commentAt)}${target.flags}${command.slice(commentAt)}`;
 }
 
 export function toSentence(text: string): string {

@@ -104,7 +104,7 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
     severity: "warning",
     title: "The control plane has used more than 80 % of a capacity limit (error: 100 %)",
     why: "At the limit, the control plane rejects new registrations or connections, which can block a deployment.",
-    find: ofServer(({ usage }, facts) => {
+    find: ofServer(({ usage, replicaId }, facts) => {
       if (usage.length === 0) return undefined;
       return usage
         .filter(({ used, limit }) => used >= limit * NEAR_LIMIT_SHARE)
@@ -114,7 +114,10 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
           // A full table of recently removed instances (`fences`) drops its oldest entry and rejects nothing, so it is
           // only a warning.
           severity: used >= limit && name !== "fences" ? "error" : "warning",
-          what: `${used} of ${limit} ${name} are in use (${inPercent(used, limit)}).`,
+          what:
+            name === HEAP_USAGE
+              ? `The data of replica ${replicaId} takes ${used} of the ${limit} MiB at which all replicas refuse additional instances (${inPercent(used, limit)}).`
+              : `${used} of ${limit} ${name} are in use (${inPercent(used, limit)}).`,
           fix: weirCommand(facts, LIMIT_FIXES[name] ?? "health"),
         }));
     }),
