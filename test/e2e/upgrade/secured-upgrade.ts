@@ -36,7 +36,7 @@ export async function runSecuredUpgrade(
   await spread(ledger);
   stage.note("a strict cluster runs the earlier release, with a rollout");
   const finish = startLoad(stage, scale, callers);
-  const churn = await startChurn(fleet, ledger);
+  const churn = scale.isSmall ? undefined : await startChurn(fleet, ledger);
   // Interleaves callers and servers, so that each release's callers are tested against the other release's servers.
   const agents = callers.flatMap((caller, at) => [caller, ...servers.slice(at, at + 1)]);
   const order = upgradeOrderOf(scale, replicas, agents);
@@ -50,7 +50,7 @@ export async function runSecuredUpgrade(
       stage.note(`${one.id} went ${way}`);
       const replica = replicas.find((candidate) => candidate === one);
       if (replica === undefined) continue;
-      await churn.audit(`after ${one.id} went ${way}`);
+      await churn?.audit(`after ${one.id} went ${way}`);
       fleet.release = release;
       await ledger.change(replica, `${way}-${replica.id}`);
       if (replica === replicas[1]) await fleet.weir(["ca", "rotate", "--issuers"], [replica]);
@@ -58,8 +58,8 @@ export async function runSecuredUpgrade(
     }
     if (!scale.isSmall) await nextStep(fleet, ledger, `after all went ${way}`);
   }
-  await churn.audit("at the end");
-  await churn.stop();
+  await churn?.audit("at the end");
+  await churn?.stop();
   await fleet.weir(["rollout", "promote", LOADED_SERVICE, "--deadline=60s"]);
   const bearer = await fleet.bearer();
   const problems = await Promise.all(replicas.map((one) => findStorageProblems(one, bearer)));

@@ -8,6 +8,10 @@ import type { SecuredLedger } from "./secured-ledger.ts";
 const SERVICE = "churn";
 const GAP_MS = 100;
 
+/** A restarted replica settles only after its longest lease. */
+const LEASE_MS = 20_000;
+const RENEW_MS = 2_000;
+
 /** An instance lives for about a minute, so it outlasts the replacement of a replica. */
 const LIVING = 500;
 
@@ -20,6 +24,10 @@ export interface Churn {
   /** Pauses the churn until all replicas have it, and records the differences that remain. */
   audit(when: string): Promise<void>;
   stop(): Promise<void>;
+}
+
+function leaseOf(id: string) {
+  return { namespace: "default", service: SERVICE, instanceId: id, registrationId: id };
 }
 
 export async function startChurn(fleet: SecuredFleet, ledger: SecuredLedger): Promise<Churn> {
@@ -43,13 +51,12 @@ export async function startChurn(fleet: SecuredFleet, ledger: SecuredLedger): Pr
   const replace = async (): Promise<void> => {
     const id = `churn-${count++}`;
     const registrationId = id as RegistrationId;
-    const instance = anInstance({ id, service: SERVICE, registrationId, leaseMs: 300_000 });
+    const instance = anInstance({ id, service: SERVICE, registrationId, leaseMs: LEASE_MS });
     const registration = { instance, defaults: undefined, leaseToken: new Uint8Array() };
     await atAny(count, (api) => api.registry.register(registration));
     if (living.push(id) <= LIVING) return;
     const old = living.shift() ?? "";
-    const lease = { namespace: "default", service: SERVICE, instanceId: old, registrationId: old };
-    await atAny(count, (api) => api.registry.deregister({ lease }));
+    await atAny(count, (api) => api.registry.deregister({ lease: leaseOf(old) }));
   };
   const differencesAt = async (api: Api): Promise<string[]> => {
     const query = { namespace: "default", service: SERVICE, pageSize: 2 * LIVING };
@@ -70,6 +77,10 @@ export async function startChurn(fleet: SecuredFleet, ledger: SecuredLedger): Pr
       return;
     }
   };
+  const renewing = setInterval(() => {
+    const leases = living.map(leaseOf);
+    for (const api of apis) api.registry.renew({ leases }).catch(() => undefined);
+  }, RENEW_MS);
   const running = (async () => {
     for (; !isStopped; await delay(GAP_MS)) {
       busy = busy.then(replace);
@@ -79,6 +90,7 @@ export async function startChurn(fleet: SecuredFleet, ledger: SecuredLedger): Pr
   })();
   const stop = (): Promise<void> => {
     isStopped = true;
+    clearInterval(renewing);
     return running;
   };
   fleet.stage.onClose(stop);

@@ -112,7 +112,7 @@ export const SERVER_FAULT_CASES: readonly CheckFaultCase[] = [
   {
     id: "limit-near",
     change: withServer({ usage: [{ name: "heap-mib", used: 600, limit: 716 }] }),
-    says: /600 of 716 heap-mib/,
+    says: /replica one takes 600 of the 716 MiB/,
     mends: /more memory/,
   },
   {
