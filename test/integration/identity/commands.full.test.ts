@@ -42,6 +42,14 @@ test("a secure mesh set up with the CLI can be restored from a backup", async ()
   expect((await run("services --identity none")).code).toBe(5);
   expect((await run("token create --service orders --identity .weir/agent/identity")).code).toBe(5);
 
+  const { out: once } = await run("token create --service carts");
+  for (const said of [/^joined as .*carts/, /^already joined as .*carts/])
+    expect(await run(`join ${once} --identity carts`)).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(said),
+    });
+  expect((await run(`join ${token} --identity carts`)).err).toContain("already holds an identity");
+
   writeFileSync(join(cwd, "identity"), "damaged");
   expect((await run("check --identity .")).out).toMatch(/cannot be used.*credentials-unusable/);
 

@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { readJoinToken } from "../../../identity/core/token-text.ts";
+import { hostOf, withoutPort } from "../../../shared/core/host-port.ts";
 import { isName } from "../../../shared/core/names.ts";
 import { isSpiffeIdSegment, isTrustDomain } from "../../../shared/core/spiffe-id.ts";
 import { quoteUntrusted } from "../../../shared/core/text.ts";
@@ -21,6 +22,7 @@ import { givenFlags } from "../unused-flags/commands.ts";
 import { unusedFlagWarnings } from "../unused-flags/rule.ts";
 import { addCaOptions, type CaOptions, readCaSettings } from "./ca-options.ts";
 import type {
+  CreatedCluster,
   InitResult,
   JoinOptions,
   LocalIdentityStore,
@@ -104,16 +106,18 @@ export function defineInit(command: Command, context: CliContext): void {
     const local = await context.localIdentity();
     const cluster = clusterOf(options);
     const isInitialised = local.isInitialised(stateDir);
-    checkInit(options, isInitialised);
-    await checkNats(context, local, options);
     const folder = folderOf(context, options);
     // When a server that already has a CA becomes a cluster, keep the existing operator identity.
     const keepsOperator =
       cluster !== undefined && isInitialised && !options.replace && local.hasIdentity(folder);
+    warnAboutName(context, command, keepsOperator);
+    const existing = keepsOperator && existingCluster(local, stateDir, cluster);
+    if (existing) return reportUnchanged(context, local, options, existing);
+    checkInit(options, isInitialised);
+    await checkNats(context, local, options);
     const operator = keepsOperator
       ? undefined
       : { name, folder: freeFolder(context, local, options) };
-    warnAboutName(context, command, keepsOperator);
     const mode = options.permissive === true ? "permissive" : "strict";
     const params = { ...(await readCaSettings(context, options)), trustDomain, mode } as const;
     const made = await local.init(stateDir, params, operator, cluster);
@@ -134,17 +138,48 @@ export function defineInit(command: Command, context: CliContext): void {
           `the identity in ${folder} belongs to another CA; for a new one, run: weir init --state-dir ${stateDir} --replace`,
         ),
       );
-    if (operator && context.env["SUDO_USER"])
-      context.terminal.say(
-        printable(
-          `the operator identity belongs to the owner of the directory that contains it. Run commands as that user, with WEIR_IDENTITY=${resolve(folder)}`,
-        ),
-      );
+    if (operator) noteOwner(context, folder);
     if (options.alone)
       context.terminal.say(
         "all other replicas are revoked, and must join again with empty state directories. Changes that this replica has missed are not in the rebuilt cluster, so keep a copy of their directories until you have checked `weir get`",
       );
   });
+}
+
+function noteOwner({ env, terminal }: CliContext, folder: string): void {
+  const note = `the operator identity belongs to the owner of the directory that contains it. Run commands as that user, with WEIR_IDENTITY=${resolve(folder)}`;
+  if (env["SUDO_USER"]) terminal.say(printable(note));
+}
+
+/** Returns the cluster that an earlier run of the same command has created. Provisioning tools repeat their commands. */
+function existingCluster(
+  local: LocalIdentityStore,
+  stateDir: string,
+  { name, advertise, isAlone }: NewClusterOptions,
+): CreatedCluster | undefined {
+  const member = isAlone ? undefined : local.ownNatsMemberIn(stateDir);
+  if (member === undefined) return undefined;
+  const { address, cluster } = member;
+  const addresses = [undefined, address, withoutPort(address), hostOf(address)];
+  const isSame = (name ?? cluster) === cluster && addresses.includes(advertise);
+  return isSame ? { name: cluster, address, token: "" } : undefined;
+}
+
+function reportUnchanged(
+  context: CliContext,
+  local: LocalIdentityStore,
+  options: InitOptions,
+  cluster: CreatedCluster,
+): void {
+  const { stateDir, output } = options;
+  const ca = local.describe(stateDir);
+  const made = { isNew: false, ...ca, holder: "", operator: "", cluster };
+  const lines = [
+    `${stateDir} already belongs to the cluster ${cluster.name}, with a CA for ${ca.trustDomain}, ${ca.mode}; nothing was changed`,
+    "To add a replica, run: weir token create --role replica",
+  ];
+  if (output === "json") printJson(context, { ...made, identity: folderOf(context, options) });
+  else context.terminal.out(lines.map((line) => `${printable(line)}\n`).join(""));
 }
 
 /** This rule is not in `COMMAND_RULES`, because it depends on the content of two directories. */
@@ -282,8 +317,16 @@ export function defineJoin(command: Command, context: CliContext): void {
         const { joinTokenFile, joinPin } = options;
         const isAccount = (joinTokenFile ?? joinPin) !== undefined;
         const join = isAccount ? given : (given ?? context.env["WEIR_JOIN"] ?? "");
-        const addresses = join === undefined ? [] : readJoinToken(join).addresses;
+        const token = join === undefined ? undefined : readJoinToken(join);
+        const addresses = token?.addresses ?? [];
         const local = await context.localIdentity();
+        const present = folderOf(context, options);
+        // Provisioning tools repeat their commands, and the token may have no use left.
+        const known = token && !options.replace ? local.joinedWith(present, token.id) : undefined;
+        if (known !== undefined)
+          return context.terminal.out(
+            `already joined as ${known.join(", ")}; the identity is in ${printable(present)}\n`,
+          );
         const folder = freeFolder(context, local, options);
         const isNamed = options.server !== undefined || addresses.length === 0;
         const servers = isNamed ? controlPlaneAddresses(context, options) : addresses;

@@ -36,7 +36,7 @@ export interface NewClusterOptions {
 export interface CreatedCluster {
   readonly name: string;
   readonly address: string;
-  /** A join token with which two more replicas can join the cluster. */
+  /** A join token with which two more replicas can join the cluster; `""` if the cluster existed already. */
   readonly token: string;
 }
 
@@ -54,6 +54,10 @@ export interface LocalIdentityStore {
     searchPath: string | undefined,
   ): Promise<void>;
   hasIdentity(folder: string): boolean;
+  /** Returns the SPIFFE IDs of the identity in `folder`, if this join token has created it. */
+  joinedWith(folder: string, tokenId: string): string[] | undefined;
+  /** Describes the CA in a state directory. */
+  describe(stateDir: string): Pick<InitResult, "trustDomain" | "mode" | "pin">;
   /** Creates a CA if none exists, and an operator identity in `operator.folder`. */
   init(
     stateDir: string,

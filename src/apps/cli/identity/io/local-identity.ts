@@ -1,3 +1,4 @@
+import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { join } from "node:path";
@@ -8,6 +9,7 @@ import {
   saveIdentity,
 } from "../../../../identity/member/identity-folder.ts";
 import { joinReplacingIdentity } from "../../../../identity/member/open-identity.ts";
+import { identityInCertificate } from "../../../../identity/tls/peer-identity.ts";
 import { joinHostPort, parseHostPort, withoutBrackets } from "../../../../shared/core/host-port.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../../shared/log/log.ts";
@@ -49,11 +51,25 @@ function plannedCluster(stateDir: string, { advertise, name, isAlone }: NewClust
   return { address, cluster: name ?? former?.cluster ?? "weir", isAlone };
 }
 
+function describe(stateDir: string): ReturnType<LocalIdentityStore["describe"]> {
+  const { trustDomain, mode, pin } = trustOf(readAuthority(stateDir));
+  return { trustDomain, mode, pin };
+}
+
 export function createIdentityStore(clock: Clock, log: Log): LocalIdentityStore {
   return {
     isInitialised,
     ownNatsMemberIn: readOwnNatsMember,
     hasIdentity,
+    joinedWith(folder, tokenId) {
+      const all = (readIdentity(folder)?.certificates ?? []).map((pem) =>
+        identityInCertificate(new X509Certificate(pem)),
+      );
+      return all[0]?.holder.startsWith(`${tokenId}.`)
+        ? all.flatMap((one) => one?.id ?? [])
+        : undefined;
+    },
+    describe,
     async checkNats(stateDir, program, searchPath) {
       const { hasRunInCluster } = await import(
         "../../../control-plane/own-nats/io/cluster-history.ts"
@@ -77,9 +93,8 @@ export function createIdentityStore(clock: Clock, log: Log): LocalIdentityStore 
         token: await local.foundCluster(planned),
       };
       const made = operator && (await local.certifyOperator(operator.name, operator.folder));
-      const { trustDomain, mode, pin } = trustOf(readAuthority(stateDir));
       const names = { holder: made?.holder ?? "", operator: made?.ids[0] ?? "" };
-      return { isNew, trustDomain, mode, pin, ...names, ...(cluster && { cluster }) };
+      return { isNew, ...describe(stateDir), ...names, ...(cluster && { cluster }) };
     },
     async followReplica(stateDir, folder, address) {
       const saved = readIdentity(folder);
