@@ -249,7 +249,7 @@ export class EnrolmentService {
   #checkRenewable(former: IssuedLeaf, role: string): void {
     const { members } = this.#options;
     const notRenewed = (why: string, condition?: ErrorCondition): MeshError =>
-      refused(`the certificate of ${former.id} is not renewed: ${why}`, condition);
+      refused(`the certificate of ${former.id} is not renewed: ${why}`, condition, role);
     if (role === "replica") throw notRenewed("a replica issues its own");
     if (isRevoked(members.trust, former.holder))
       throw notRenewed(`holder ${former.holder} was revoked`, "HOLDER_REVOKED");
@@ -310,10 +310,15 @@ function checkKey(publicKey: string): void {
   ]);
 }
 
-function refused(why: string, condition?: ErrorCondition): MeshError {
+function refused(why: string, condition?: ErrorCondition, role = ""): MeshError {
+  // The only operator cannot create a token without an identity.
+  const otherwise =
+    role === "operator" && condition !== "HOLDER_REVOKED"
+      ? ", or without another operator, run `weir init --state-dir DIR --replace` on a replica's machine"
+      : "";
   return new MeshError(
     "UNAUTHENTICATED",
-    `${why}; join again with a token of \`weir token create\``,
+    `${why}; join again with a token of \`weir token create\`${otherwise}`,
     errorDetailFor(condition),
   );
 }
