@@ -87,12 +87,12 @@ export interface ConnectionState {
   readonly replicaId: string;
   /** The last failure's message; `""` when there was none since the last successful connect. */
   readonly problem: string;
+  /** Whether all replicas refuse this client, so that retries will not help, for example because the token is wrong. */
+  readonly isRefused: boolean;
 }
 
 /** An event for a connection that was opened, was lost, or could not be opened. */
 export interface ConnectionChange extends ConnectionState {
-  /** Whether retries will not help, for example because the token or address is wrong. */
-  readonly isRefused: boolean;
   /** `ErrorInfo.reason` of the failure, or `""` if it has none. */
   readonly reason: string;
   /** The failure as an error for CLI commands to report; `undefined` after a successful connect. */
@@ -142,6 +142,7 @@ export class ConnectionLoop {
       address: this.#destination.name,
       replicaId: this.#replicaId,
       problem: this.#problem,
+      isRefused: this.#refusedInARow >= this.#options.replicas.size,
     };
   }
 

@@ -40,6 +40,7 @@ async function drained(
     get connection() {
       return {
         isConnected: true,
+        isRefused: false,
         address: `replica-${asked.length + 1}`,
         replicaId: "",
         problem: "",

@@ -80,7 +80,13 @@ export interface DataPlaneDependencies extends StreamDependencies {
 
 type Hello = Omit<AgentHello, "softwareVersion">;
 
-const NOT_STARTED = { isConnected: false, address: "", replicaId: "", problem: "not started" };
+const NOT_STARTED = {
+  isConnected: false,
+  isRefused: false,
+  address: "",
+  replicaId: "",
+  problem: "not started",
+};
 
 /**
  * The core that the agent and the library share: it watches services, registers and probes local instances, and routes

@@ -20,7 +20,7 @@ import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { describeEjection, explainPage } from "./explain-page.ts";
 import { requireKnownService } from "./known-service.ts";
-import { readinessChecks, whyNotServing } from "./readiness.ts";
+import { readinessChecks, whyNotServing, whyShutOut } from "./readiness.ts";
 import { tapPage } from "./tap-page.ts";
 
 export interface AdminPagesInput {
@@ -78,7 +78,7 @@ export function metricsPage(families: readonly MetricFamily[]): HttpAnswer {
 }
 
 function readiness(input: AdminPagesInput, isVerbose: boolean): HttpAnswer {
-  const missing = input.whyNotReady();
+  const missing = [...input.whyNotReady(), ...whyShutOut(input)];
   const status = missing.length === 0 ? 200 : 503;
   if (isVerbose) return { status, body: readinessText(readinessChecks(input, missing)) };
   return text(status, missing.length === 0 ? "ready" : missing.join("\n"));

@@ -36,6 +36,18 @@ export function readinessChecks(
   ];
 }
 
+/** Without endpoints, a refused agent can serve no request. An application still starts, because it may not need one. */
+export function whyShutOut({
+  watch,
+  services,
+}: Pick<ReadinessInput, "watch" | "services">): string[] {
+  const { isRefused, problem } = watch();
+  const isBlind = isRefused && [...services()].every(({ origin }) => origin === "waiting");
+  return isBlind
+    ? [`the control plane refuses this agent, which has no saved endpoints: ${problem}`]
+    : [];
+}
+
 /** Returns why these instances cannot serve yet. Until they can, a deployment must keep the old instances running. */
 export function whyNotServing(instances: readonly RegistrationView[]): string[] {
   return instances.flatMap(({ key, status, health, isAnnounced }) => {

@@ -14,7 +14,13 @@ import type { ServiceChange, ToPrimary } from "./messages.ts";
  * digests.
  */
 export class PrimaryLink implements Uplink {
-  readonly state: ConnectionState = { isConnected: true, address: "", replicaId: "", problem: "" };
+  readonly state: ConnectionState = {
+    isConnected: true,
+    isRefused: false,
+    address: "",
+    replicaId: "",
+    problem: "",
+  };
   readonly lastHeardAtMs = undefined;
   readonly options: UplinkOptions;
   readonly #send: (message: ToPrimary) => void;
