@@ -56,7 +56,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     id: "service-without-endpoints",
     severity: "error",
     title: "A service has no usable instance",
-    why: "Every request to the service fails immediately with 503, unless it can fail over to another region.",
+    why: "Requests to the service fail with 503, unless they can fail over to another region, or an instance that has only stopped sending heartbeats still runs.",
     alarm: { forMs: 30_000, isPaused: ({ server }) => server?.isSettled === false },
     find: perServiceCheck((service, facts) => {
       if (!isDown(service)) return [];
