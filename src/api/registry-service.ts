@@ -1,3 +1,4 @@
+import type { RegistryProtocol } from "../discovery/core/drain-state/blocker.ts";
 import type { ReplicaKnowledge } from "../discovery/core/replica-knowledge.ts";
 import type { ServiceView } from "../discovery/core/service-view.ts";
 import type { AgentView } from "../discovery/watch/agent-views.ts";
@@ -93,6 +94,8 @@ export interface RegistryService {
   trySave(record: InstanceRecord): Promise<void> | undefined;
   /** Returns the reasons why clients will be unable to reach an instance that `caller` has just registered. */
   warningsFor(caller: Principal, record: InstanceRecord): RegistrationWarning[];
+  /** See `ServedLists.reading`. */
+  reading(protocol: RegistryProtocol, what: ServiceView | string): () => void;
   /** Checks a permission, for protocols that act on a registration without calling the other methods. */
   checkRight(caller: Principal, verb: PermissionVerb, target: ServiceKey | LeaseKey): void;
   /** Rejects a caller that has no permissions at all. */

@@ -133,7 +133,7 @@ export class PeerInstanceBackup implements SavedCopies {
       if (owner === undefined) spans.delete(keyOf(entry));
       else spans.set(keyOf(entry), { first, last: at, isWanted: isMissing(owner) });
     }
-    if (!spans.values().some(({ isWanted }) => isWanted)) return;
+    if (![...spans.values()].some(({ isWanted }) => isWanted)) return;
     const earlier = new Map<string, StateEntry["state"]>();
     for (const [at, entry] of this.#decode(messages)) {
       const key = keyOf(entry);

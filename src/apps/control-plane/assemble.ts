@@ -195,7 +195,7 @@ export function assembleReplica(
   const drains = new DrainWaiter({
     ...waits,
     standIns: features.standIns,
-    conditions: [mirrors, features.dnsLookups],
+    conditions: [mirrors, features.servedLists],
     allowedEndpoints: (view) => transportRulesOf(view.resources, options.trust?.()?.mode).isAllowed,
   });
   const operations = { registry, sessions, discovery, renewals, operatorDrains, drains };

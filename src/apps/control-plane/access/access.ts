@@ -4,6 +4,7 @@ import type { Discovery } from "../../../discovery/discovery.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type { WatchService } from "../../../discovery/watch-service.ts";
 import type { DeliveryWaiter } from "../../../drains/delivery-waits.ts";
+import type { ServedLists } from "../../../drains/served-lists.ts";
 import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { MirrorRecords } from "../mirrors/mirror-records.ts";
@@ -41,6 +42,7 @@ export interface AccessOptions {
   readonly deliveries: DeliveryWaiter;
   readonly admin: AdminViews;
   readonly traffic: MeshTraffic;
+  readonly servedLists: ServedLists;
   readonly statusReports: StatusReports;
   readonly drops: ReplicaDropCounter;
   readonly weights: ServiceWeights;

@@ -10,6 +10,7 @@ import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import { ServiceLongPolls } from "../../../discovery/service-long-polls.ts";
 import type { DrainResult } from "../../../drains/core/drain-result.ts";
+import type { ServedLists } from "../../../drains/served-lists.ts";
 import { leaseOf } from "../../../registry/attach-sessions.ts";
 import type { AttachSink } from "../../../registry/attach-sink.ts";
 import type { RegisterInput } from "../../../registry/core/admission.ts";
@@ -38,6 +39,7 @@ const MAX_DRAIN_MS = 600_000;
 export class RegistryAccess implements RegistryService {
   readonly replicaId: string;
   readonly knowledge: ReplicaKnowledge;
+  readonly reading: RegistryService["reading"];
   readonly #guard: Guard;
   readonly #replica: RegistryReplica;
   readonly #discovery: Discovery;
@@ -50,8 +52,13 @@ export class RegistryAccess implements RegistryService {
     guard: Guard,
     replica: RegistryReplica,
     discovery: Discovery,
-    { weights, regions }: { weights: ServiceWeights; regions: { imports: Imports } },
+    {
+      weights,
+      regions,
+      servedLists,
+    }: { weights: ServiceWeights; regions: { imports: Imports }; servedLists: ServedLists },
   ) {
+    this.reading = (protocol, what) => servedLists.reading(protocol, what);
     this.#imports = regions.imports;
     this.#weights = weights;
     this.replicaId = replica.replicaId;

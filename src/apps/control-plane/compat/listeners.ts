@@ -1,5 +1,6 @@
 import type { RegistryService } from "../../../api/registry-service.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
+import type { ServedLists } from "../../../drains/served-lists.ts";
 import { linearRegExp } from "../../../routing/schema/linear-regexp.ts";
 import {
   COMPAT_LISTENER_NAMES,
@@ -23,7 +24,6 @@ import type { ServerConfig } from "../config.ts";
 import type { StateFiles } from "../state-files.ts";
 import { closeConnectionsWhileCutOff } from "./closing-while-cut-off.ts";
 import { type ConsulListenerOptions, openConsulListener } from "./consul/consul-listener.ts";
-import type { DnsLookups } from "./dns/dns-lookups.ts";
 import { startDnsServer } from "./dns/io/dns-server.ts";
 import { eurekaApi } from "./eureka/eureka-api.ts";
 import { startRegistryHttp } from "./http/registry-listener.ts";
@@ -46,7 +46,7 @@ interface CompatDependencies
   readonly softwareVersion: string;
   readonly stateFiles: StateFiles | undefined;
   readonly dnsAnswers: EventCounter<DnsResponseCode>;
-  readonly dnsLookups: DnsLookups;
+  readonly servedLists: ServedLists;
 }
 
 type OpenOne = (
@@ -56,8 +56,8 @@ type OpenOne = (
 ) => Promise<CompatListener>;
 
 const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
-  dns: (listen, { registry, dnsAnswers, dnsLookups, replicas }) =>
-    startDnsServer(listen, registry, dnsAnswers, dnsLookups, replicas),
+  dns: (listen, { registry, dnsAnswers, servedLists, replicas }) =>
+    startDnsServer(listen, registry, dnsAnswers, servedLists, replicas),
   async consul(listen, { security, stateFiles, ...deps }, { advertise, registryHosts: hostNames }) {
     const prober = proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber });
     const baseDeps = { clock: systemClock, random: Math.random, prober, linearRegExp };
@@ -99,7 +99,10 @@ const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
 };
 
 export interface CompatContext
-  extends Omit<CompatDependencies, "registry" | "records" | "replicas" | "contact" | "dnsLookups"> {
+  extends Omit<
+    CompatDependencies,
+    "registry" | "records" | "replicas" | "contact" | "servedLists"
+  > {
   readonly config: ServerConfig;
   readonly cleanup: CleanupStack;
   readonly plane: {
@@ -107,7 +110,7 @@ export interface CompatContext
     readonly registry: CompatDependencies["records"];
     readonly watches: { readonly peers: CompatDependencies["replicas"] };
     readonly contact: CompatDependencies["contact"];
-    readonly dnsLookups: DnsLookups;
+    readonly servedLists: ServedLists;
   };
 }
 
@@ -116,14 +119,14 @@ export async function openCompatListeners(
   context: CompatContext,
 ): Promise<{ compatListeners: CompatListenerAddresses }> {
   const { config, cleanup, plane, ...given } = context;
-  const { access, registry: records, watches, contact, dnsLookups } = plane;
+  const { access, registry: records, watches, contact, servedLists } = plane;
   const deps = {
     ...given,
     registry: access.registry,
     records,
     replicas: watches.peers,
     contact,
-    dnsLookups,
+    servedLists,
   };
   const compatListeners: Partial<Record<CompatListenerName, string>> = {};
   for (const name of COMPAT_LISTENER_NAMES) {

@@ -19,6 +19,9 @@ export interface PendingAgent {
   readonly detail: string;
 }
 
+/** The registries whose clients Weir serves. */
+export type RegistryProtocol = "Consul" | "Eureka" | "Nacos";
+
 export type BlockerCause =
   | { readonly cause: "agent-disconnected"; readonly agoMs: number; readonly waitMs: number }
   | { readonly cause: "agent-ahead-of-replica" }
@@ -48,6 +51,11 @@ export type BlockerCause =
   | { readonly cause: "xds-unverified"; readonly count: number }
   | { readonly cause: "absent-unverified"; readonly count: number }
   | { readonly cause: "dns-unverified"; readonly agoMs: number }
+  | {
+      readonly cause: "list-unverified";
+      readonly protocol: RegistryProtocol;
+      readonly agoMs: number;
+    }
   | { readonly cause: "replica-unverified"; readonly agoMs: number };
 
 /** `id` names the agent or replica that the cause is about. */
@@ -160,6 +168,11 @@ function describe(one: BlockerCause): readonly [DrainBlockReason, string] {
       return [
         "assumed-idle",
         `a DNS client looked the service up ${seconds(one.agoMs)} ago, and may have kept the address or a connection`,
+      ];
+    case "list-unverified":
+      return [
+        "assumed-idle",
+        `a ${one.protocol} client read the service ${seconds(one.agoMs)} ago, and may call the instance until it has refreshed its list and its load balancer`,
       ];
     case "replica-unverified":
       return [

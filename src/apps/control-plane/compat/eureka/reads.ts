@@ -46,6 +46,8 @@ export function createEurekaReadHandler(
     if (!isList && lookUp === undefined) return undefined;
     const catalog = registry.catalog(caller, DEFAULT_NAMESPACE);
     if (!catalog.canServe) return NOT_SYNCED_RESPONSE;
+    // Most clients fetch the whole registry, and their requests do not show which applications they call.
+    registry.reading("Eureka", DEFAULT_NAMESPACE)();
     const missing = catalog.canDeny ? NOT_FOUND : NOT_SYNCED_RESPONSE;
     const format = formatFor(accept);
     if (isList) return lists.get(format)?.answer(catalog, acceptsGzip);

@@ -5,6 +5,7 @@ import {
 } from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { waitUntil } from "../../../../../test/support/harness/wait-until.ts";
+import { aLeaseKey } from "../../../../../test/support/registry/builders.ts";
 import { serviceKey } from "../../../../shared/core/names.ts";
 import type { ControlPlane } from "../../start.ts";
 import { nacosApi } from "./nacos-api.ts";
@@ -143,6 +144,46 @@ test("a Nacos client's instances stay registered if it closes its stream while a
   connection.closed(true);
   expect(await ask("ServerCheckRequest")).toMatchObject({ resultCode: 200 });
   expect(endpoints()).toHaveLength(1);
+});
+
+test("a drain outlasts a Nacos client's reconnection, but not its exit", async () => {
+  await ask("InstanceRequest", ofOrders());
+  const lease = {
+    service: serviceKey("default", "orders"),
+    instanceId: "10.0.0.7:5000",
+    registrationId: "",
+  };
+  await plane.replica.drain(lease as never, 0, new AbortController().signal);
+  const stateAfterClosing = async (hasLeft: boolean) => {
+    connection.closed(hasLeft);
+    connection = connect(CALLER);
+    await ask("InstanceRequest", ofOrders());
+    return endpoints().map(({ state }) => state);
+  };
+  expect(await stateAfterClosing(false)).toEqual(["draining"]);
+  expect(await stateAfterClosing(true)).toEqual(["healthy"]);
+});
+
+test("a drain names a Nacos subscriber that it could not verify, however long that has waited", async () => {
+  for (const id of ["a", "b"]) plane.replica.register(aRegisterInput({ id, leaseMs: 300_000 }));
+  const drain = async () => {
+    const draining = plane.replica.drain(aLeaseKey("a"), 0, new AbortController().signal);
+    return (await draining).pending.map(({ kind, detail }) => `${kind}: ${detail}`);
+  };
+  expect(await drain()).toEqual([]);
+  await ask("SubscribeServiceRequest", { ...ofOrders(), subscribe: true, clusters: "" });
+  await waitUntil(() => expect(pushed).toHaveLength(1));
+  clock.advance(60_000);
+  expect(await drain()).toEqual([
+    expect.stringMatching(/^assumed-idle: a Nacos client read the service 0 s ago/),
+  ]);
+});
+
+test("a Nacos client with a password can log in", async () => {
+  const path = "nacos/v1/auth/users/login".split("/");
+  const request = { method: "POST", path, caller: CALLER };
+  const { status, body } = await nacosHttpApi(plane.access.registry, clock)(request as never);
+  expect([status, JSON.parse(String(body))]).toMatchObject([200, { accessToken: "unused" }]);
 });
 
 test("a stopping server ends its Nacos streams with DRAINING", () => {

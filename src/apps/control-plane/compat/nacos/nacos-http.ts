@@ -31,6 +31,11 @@ const [RENEWED, REGISTER_AGAIN] = [10_200, 20_404];
 
 const OK: HttpAnswer = { status: 200, body: "ok" };
 
+const LOGIN_PATH = /^(nacos\/)?(v1\/auth\/(users\/)?login|v3\/auth\/user\/login)$/;
+
+/** Clients with a password log in before anything else. The token grants nothing, because the port's identity has the rights. */
+const LOGGED_IN = json({ accessToken: "unused", tokenTtl: 18_000, globalAdmin: false });
+
 interface Call {
   readonly registry: RegistryService;
   readonly clock: Clock;
@@ -54,6 +59,7 @@ export function nacosHttpApi(registry: RegistryService, clock: Clock): RegistryH
   return ({ method, path, query, body, caller: sender, signal }) => {
     const caller = asNacosCaller(sender);
     registry.checkCaller(caller);
+    if (method === "POST" && LOGIN_PATH.test(path.join("/"))) return LOGGED_IN;
     const route = ROUTES.get(`${method} ${path.join("/").replace(/^(nacos\/)?v1\/ns\//, "")}`);
     if (route === undefined)
       return {
@@ -110,7 +116,7 @@ async function instances({
   const { clusters = "", healthyOnly } = parameters;
   const known = await longPollServiceViews(
     registry,
-    caller,
+    { caller, protocol: "Nacos" },
     nacosServiceCandidates(name),
     -1,
     signal,

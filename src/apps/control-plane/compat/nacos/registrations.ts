@@ -1,11 +1,11 @@
-import type { AttachSession } from "../../../../api/registry-service.ts";
+import type { AttachSession, RegistryService } from "../../../../api/registry-service.ts";
 import type { SessionNoticeKind } from "../../../../registry/attach-sink.ts";
 import type { RegisterInput } from "../../../../registry/core/admission.ts";
 import type { LeaseKey } from "../../../../registry/core/registry.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../../../shared/core/names.ts";
 import { nacosInstanceId, registrationOf } from "./instances.ts";
-import type { NacosName } from "./names.ts";
+import { decodeNativeField, type NacosName } from "./names.ts";
 import type { NacosInstance } from "./requests.ts";
 
 type Published = Map<InstanceId, RegisterInput>;
@@ -17,8 +17,11 @@ export class NacosRegistrations {
   /** The leases that this replica lost. They are registered again at the client's next message. */
   readonly #lost = new Set<LeaseKey>();
 
-  constructor(session: AttachSession) {
+  readonly #registry: Pick<RegistryService, "holderOf">;
+
+  constructor(session: AttachSession, registry: Pick<RegistryService, "holderOf">) {
     this.#session = session;
+    this.#registry = registry;
   }
 
   /** Replaces the client's set of instances in a service, as Nacos does. @throws MeshError */
@@ -29,7 +32,8 @@ export class NacosRegistrations {
   ): Promise<void> {
     const known: Published = this.#published.get(service) ?? new Map();
     const wanted = instances.map((instance) => {
-      const process = known.get(nacosInstanceId(instance))?.instance.registrationId;
+      const id = nacosInstanceId(instance);
+      const process = known.get(id)?.instance.registrationId ?? this.#drainedProcess(service, id);
       return registrationOf(
         service,
         name,
@@ -69,6 +73,16 @@ export class NacosRegistrations {
     } finally {
       this.#session.closed();
     }
+  }
+
+  /**
+   * A client that has reconnected continues a drained registration, because a new one would end the drain. The registration of
+   * a program that has exited is gone, because its connection has closed.
+   */
+  #drainedProcess(service: ServiceKey, id: InstanceId): RegistrationId | undefined {
+    const holder = this.#registry.holderOf(service, id);
+    const isOfNacos = decodeNativeField(holder?.instance.native) !== undefined;
+    return holder?.isDraining && isOfNacos ? holder.instance.registrationId : undefined;
   }
 
   #takeBack(lease: LeaseKey): void {

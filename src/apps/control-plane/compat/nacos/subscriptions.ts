@@ -79,7 +79,7 @@ export class NacosSubscriptions {
   ): Promise<CandidateServiceViews> {
     return longPollServiceViews(
       this.#registry,
-      this.#caller,
+      { caller: this.#caller, protocol: "Nacos" },
       nacosServiceCandidates(wanted),
       version,
       signal,

@@ -11,7 +11,7 @@ export interface CallerSources {
   readonly discovery: Discovery;
   readonly xds: XdsSessions;
   readonly watches: WatchSessions;
-  readonly dnsLookups: { isRecent(view: ServiceView): boolean };
+  readonly servedLists: { isRecent(view: ServiceView): boolean };
 }
 
 const XDS_PROGRAMS: Readonly<Record<XdsClientKind, string>> = {
@@ -39,7 +39,7 @@ export function connectedCallers({
   discovery,
   xds,
   watches,
-  dnsLookups,
+  servedLists,
 }: CallerSources): (service: ServiceKey) => ConnectedCaller[] {
   const clients = xds.clientsByService();
   const watchers = new Map<ServiceKey, ConnectedCaller[]>();
@@ -57,7 +57,7 @@ export function connectedCallers({
     return [
       ...(clients.get(service) ?? []).map(xdsCaller),
       ...(watchers.get(service) ?? []),
-      ...(view !== undefined && dnsLookups.isRecent(view) ? [DNS_CLIENT] : []),
+      ...(view !== undefined && servedLists.isRecent(view) ? [DNS_CLIENT] : []),
     ];
   };
 }

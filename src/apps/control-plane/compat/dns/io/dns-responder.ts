@@ -2,6 +2,7 @@ import { isIP } from "node:net";
 import type { RegistryService } from "../../../../../api/registry-service.ts";
 import type { ServiceView } from "../../../../../discovery/core/service-view.ts";
 import { compiledRulesOf } from "../../../../../discovery/view-rules.ts";
+import type { ServedLists } from "../../../../../drains/served-lists.ts";
 import { CONSUL_SERVER_PORT } from "../../../../../shared/core/consul-names.ts";
 import type { EventCounter } from "../../../../../shared/core/event-counter.ts";
 import { hostOf } from "../../../../../shared/core/host-port.ts";
@@ -18,7 +19,6 @@ import type { ReplicaAddress } from "../../../../../shared/grpc/client/destinati
 import { isMissingService } from "../../../missing-service.ts";
 import { answerDnsQuestion } from "../core/dns-answer.ts";
 import { type DnsEndpoint, toDnsEndpoints } from "../core/dns-endpoint.ts";
-import type { DnsLookups } from "../dns-lookups.ts";
 
 /** The maximum UDP message size for a client without EDNS. Source: RFC 1035, 4.2.1. */
 const PLAIN_UDP_BYTES = 512;
@@ -54,14 +54,14 @@ interface Listed {
 export class DnsResponder {
   readonly #registry: DnsRegistry;
   readonly #answers: EventCounter<DnsResponseCode>;
-  readonly #lookups: DnsLookups;
+  readonly #lookups: ServedLists;
   readonly #replicas: ListReplicas;
   readonly #listed = new WeakMap<ServiceView, Listed>();
 
   constructor(
     registry: DnsRegistry,
     answers: EventCounter<DnsResponseCode>,
-    lookups: DnsLookups,
+    lookups: ServedLists,
     replicas: ListReplicas = () => [],
   ) {
     this.#lookups = lookups;

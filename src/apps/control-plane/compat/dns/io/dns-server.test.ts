@@ -43,7 +43,7 @@ beforeEach(async () => {
     await freeAddress(),
     plane.access.registry,
     answers,
-    plane.dnsLookups,
+    plane.servedLists,
   );
   onTestFinished(() => server.stop());
   port = Number(server.address.split(":").at(-1));

@@ -1,7 +1,7 @@
+import type { ServedLists } from "../../../../../drains/served-lists.ts";
 import type { EventCounter } from "../../../../../shared/core/event-counter.ts";
 import type { DnsResponseCode } from "../../../../../shared/dns/core/dns-message.ts";
 import { listenForDns, type RunningDnsServer } from "../../../../../shared/dns/dns-listener.ts";
-import type { DnsLookups } from "../dns-lookups.ts";
 import { type DnsRegistry, DnsResponder, type ListReplicas } from "./dns-responder.ts";
 
 /** Answers DNS queries from the registry. @throws MeshError LISTEN_FAILED with advice on how to fix the problem */
@@ -9,7 +9,7 @@ export function startDnsServer(
   address: string,
   registry: DnsRegistry,
   answers: EventCounter<DnsResponseCode>,
-  lookups: DnsLookups,
+  lookups: ServedLists,
   replicas?: ListReplicas,
 ): Promise<RunningDnsServer> {
   return listenForDns(address, "--dns", new DnsResponder(registry, answers, lookups, replicas));
