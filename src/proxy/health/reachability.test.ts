@@ -7,8 +7,7 @@ import { POLICY_NAMES, type PolicyName } from "../../balancing/core/policy.ts";
 import { SOURCE_ADDRESS_LABEL } from "../../shared/core/agent-labels.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import type { ProbeResult } from "../../shared/probe/prober.ts";
-import { UpstreamService } from "../upstream/upstream-service.ts";
-import { ANY_ATTEMPT } from "./core/service-health.ts";
+import { ANY_ATTEMPT, UpstreamService } from "../upstream/upstream-service.ts";
 import { ReachabilityMonitor } from "./reachability.ts";
 
 /** Creates a service with one endpoint per letter of `ids`. The test controls which endpoints accept connections. */

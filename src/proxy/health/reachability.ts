@@ -77,7 +77,7 @@ export class ReachabilityMonitor {
       service.health.connectTimedOut(load, why, waitedSinceMs, nowMs);
     else service.health.refused(load, why, nowMs);
     // Probe without a backoff until it is clear whether the endpoint is busy or down, however rare its requests are.
-    if (!isDown(load)) return void (this.#pending.has(load) || this.#probeLater(suspect));
+    if (!isDown(load)) return void (this.#pending.has(load) || this.#probe(suspect));
     const history = this.#historyOf(load);
     // An endpoint that fails soon after its return has not really recovered.
     if (nowMs - history.returnedAtMs >= LONGEST_EJECTION_MS) history.consecutiveFailures = 0;

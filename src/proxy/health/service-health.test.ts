@@ -8,8 +8,7 @@ import { POLICY_NAMES, type PolicyName } from "../../balancing/core/policy.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import { mix32 } from "../../shared/core/hash.ts";
 import { serviceKey } from "../../shared/core/names.ts";
-import { UpstreamService } from "../upstream/upstream-service.ts";
-import { ANY_ATTEMPT } from "./core/service-health.ts";
+import { ANY_ATTEMPT, UpstreamService } from "../upstream/upstream-service.ts";
 import { REQUESTS_PER_TRIAL } from "./core/trials.ts";
 
 const SETTINGS = {

@@ -22,7 +22,7 @@ import type { AttemptLimits } from "../exchange.ts";
 import type { ExternalAccess } from "../external/external-access.ts";
 import { type AttemptResult, MEANING_OF, PLAIN_RESULT_OF } from "../health/core/attempt-result.ts";
 import { ANY_REQUEST, type OutboundRequest } from "../health/core/request-kind.ts";
-import { ANY_ATTEMPT, type JudgedAttempt, ServiceHealth } from "../health/core/service-health.ts";
+import { type JudgedAttempt, ServiceHealth } from "../health/core/service-health.ts";
 import { StalledRequests } from "../health/core/stalled-requests.ts";
 import { PATIENCE_MS } from "../health/core/tally.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
@@ -43,6 +43,13 @@ import {
 import { Transport } from "./transport.ts";
 import { WaitingRequests } from "./waiting-requests.ts";
 import { explainNoEndpoints } from "./why-empty.ts";
+
+/** The default for callers that report only outcomes. */
+export const ANY_ATTEMPT: JudgedAttempt = {
+  request: ANY_REQUEST,
+  isAwaited: false,
+  hasOtherBackend: () => false,
+};
 
 export type { ServiceSettings };
 

@@ -1,8 +1,8 @@
 import type { EndpointLoad } from "../../../src/balancing/core/endpoint-load.ts";
 import type { LoadReport } from "../../../src/balancing/core/load-report.ts";
 import type { PolicyName } from "../../../src/balancing/core/policy.ts";
-import { ANY_ATTEMPT } from "../../../src/proxy/health/core/service-health.ts";
 import {
+  ANY_ATTEMPT,
   type ServiceSettings,
   UpstreamService,
 } from "../../../src/proxy/upstream/upstream-service.ts";

@@ -1,5 +1,6 @@
 import { needsTrial } from "../../../src/balancing/core/endpoint-health.ts";
 import { BackupRecord } from "../../../src/proxy/health/core/backup-record.ts";
+import { Detour } from "../../../src/proxy/health/core/detour.ts";
 import { Evidence } from "../../../src/proxy/health/core/evidence.ts";
 import { FailureRun } from "../../../src/proxy/health/core/failure-run.ts";
 import { ServiceHealth } from "../../../src/proxy/health/core/service-health.ts";
@@ -178,6 +179,22 @@ export const CHOICE_REGRESSIONS: Readonly<Record<string, Regression>> = {
     violation: "harmed",
     plant: plantUnrefutedWaits,
   },
+  "a rejected client does not use up the trial of a primary that has recovered": {
+    scenario: {
+      condition: "most-queries-fail",
+      primaries: 2,
+      affected: 2,
+      writeShare: 0.5,
+      customers: 20,
+      side: "strangers",
+      isSteady: false,
+      balancing: "source_hash?hashOn=path",
+      untilMs: 78_000,
+      endMs: 132_000,
+    },
+    violation: "stuck",
+    plant: plantWastedTrials,
+  },
   "a few errors in a row do not move a quiet service": {
     scenario: { condition: "background-errors", gapMs: 1_000 },
     violation: "harmed",
@@ -270,6 +287,16 @@ function plantUnrefutedWaits(): () => void {
   return patchMember(Attempt.prototype, "end", function (this: Attempt<never>, ...all) {
     const beganAtMs = Math.max(this.beganAtMs, this.load.answeredAtMs);
     return end.apply(Object.assign(this, { beganAtMs }), all);
+  });
+}
+
+/** An attempt without evidence hastens only the trials of all primaries together. */
+function plantWastedTrials(): () => void {
+  const { ended } = Detour.prototype;
+  return patchMember(Detour.prototype, "ended", function (this: Detour, ...all) {
+    const [, operation, result] = all;
+    if (result !== "rejected") ended.apply(this, all);
+    else if (this.of(operation)) this.hastenTrial();
   });
 }
 

@@ -188,3 +188,16 @@ test("hashed writes return promptly to each of the primaries that have failed to
   });
   expect(servers("POST", 55)).toEqual(["p0", "p1"]);
 });
+
+test("at most one write tests a read-only backup after the primary has recovered", async () => {
+  const losses: number[] = [];
+  for (let endS = 30; endS < 65; endS++) {
+    const { lost } = await play({
+      requestsAt: () => ["GET health", "POST items", "POST carts", "POST users"],
+      fails: (request, place, second) =>
+        request.startsWith("POST") && (!isPrimary(place) || second < endS),
+    });
+    losses.push(lost("POST", endS));
+  }
+  expect(Math.max(...losses)).toBe(1);
+});

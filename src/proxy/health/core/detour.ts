@@ -81,21 +81,25 @@ export class Detour extends OperationEvidence {
       this.#ofPrimary.get(load)?.worked(operation, firstByteAtMs);
       return;
     }
-    // The attempt may have been a trial, and proves nothing.
-    if (cause === undefined) return void (this.of(operation) && this.hastenTrial());
-    const isOverdue = beganAtMs > operation.workedAtMs && operation.isOverdue(nowMs - beganAtMs);
-    if (cause === "silence" && !isOverdue) return;
     const own = this.#ofPrimary.get(load) ?? new OperationEvidence();
     this.#ofPrimary.set(load, own);
+    // An attempt that proves nothing may have been a trial.
+    for (const one of cause ? [] : [this, own]) if (one.of(operation)) one.hastenTrial();
+    if (cause === undefined) return;
+    const isOverdue = beganAtMs > operation.workedAtMs && operation.isOverdue(nowMs - beganAtMs);
+    if (cause === "silence" && !isOverdue) return;
     this.#failedAtMs = nowMs;
     for (const one of [this, own]) one.failed(operation, result, attempt, nowMs);
   }
 
   backupAnswered(operation: Operation, result: BackupResult, nowMs: number): void {
     const isBack = operation.atBackup.answered(result, this.of(operation)?.successes === 0, nowMs);
+    // The outage may have ended, so the other operations do not test the backup right after this one.
+    if (operation.atBackup.isPrimaryOwed)
+      for (const one of this.failing) one.atBackup.isPrimaryOwed = true;
     if (result !== "served" || !(isBack || nowMs < this.#servedSinceMs)) return;
     this.#servedSinceMs = nowMs;
-    if (nowMs - this.#failedAtMs > MOMENT_MS) this.hastenTrial();
+    if (isBack || nowMs - this.#failedAtMs > MOMENT_MS) this.hastenTrial();
   }
 
   /** Counts a stream as a success, because it may not end for hours. */

@@ -17,7 +17,7 @@ import { INSTANT_MS } from "./attempt-result.ts";
 import type { BackupResult } from "./backup-record.ts";
 import { Evidence, type EvidenceSource, type OpenAttempt } from "./evidence.ts";
 import type { FailureRun } from "./failure-run.ts";
-import { ANY_REQUEST, type OutboundRequest } from "./request-kind.ts";
+import type { OutboundRequest } from "./request-kind.ts";
 import { HICCUP_MS, PATIENCE_MS } from "./tally.ts";
 import { Trials } from "./trials.ts";
 
@@ -28,12 +28,6 @@ export interface JudgedAttempt extends OpenAttempt {
   /** Whether the request's Route has another backend that works, or its service has a working standby group. */
   hasOtherBackend(nowMs: number): boolean;
 }
-
-export const ANY_ATTEMPT: JudgedAttempt = {
-  request: ANY_REQUEST,
-  isAwaited: false,
-  hasOtherBackend: () => false,
-};
 
 interface Service extends EvidenceSource {
   readonly endpointCount: number;
