@@ -383,7 +383,7 @@ test("notifications describe the problem, its impact and the fix", () => {
   expect(noticeText(notice)).toBe(
     [
       "ERROR service-without-endpoints: orders",
-      "The service has 2 instances and none is healthy: a, b. Every request to the service fails immediately with 503, unless it can fail over to another region.",
+      "The service has 2 instances and none is healthy: a, b. Requests to the service fail with 503, unless they can fail over to another region, or an instance that has only stopped sending heartbeats still runs.",
       "> weir endpoints orders    # then test the path or port of the health check: curl -v http://127.0.0.1:8080/",
     ].join("\n"),
   );
