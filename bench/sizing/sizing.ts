@@ -11,7 +11,8 @@ import { Remote } from "../remote.ts";
 import type { BenchResult } from "../result.ts";
 import type { ReportersCommand } from "./reporters.ts";
 
-const SIZES = [100, 5_000, 100_000, 250_000];
+/** The largest fleet leaves room below the limit of 250,000, because a replacement registers before it deregisters. */
+const SIZES = [100, 5_000, 100_000, 240_000];
 
 const MAX_SERVICES = 500;
 const MIN_PER_SERVICE = 20;
