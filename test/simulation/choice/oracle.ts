@@ -133,7 +133,9 @@ export function returnDeadlineMs(scenario: Scenario, records: Records): number {
     ({ arrival: { atMs, isSide, isWrite } }) =>
       atMs >= untilMs && !isSide && (isWrite || condition !== "disk-full"),
   );
-  const countedAtMs = later[RETURN.requests * primaries]?.arrival.atMs ?? Number.POSITIVE_INFINITY;
+  // Seven successes in a row happen once in 128 tries while half of the queries still fail.
+  const requests = RETURN.requests * primaries + (condition.endsWith("queries-fail") ? 7 : 0);
+  const countedAtMs = later[requests]?.arrival.atMs ?? Number.POSITIVE_INFINITY;
   return Math.max(untilMs + RETURN.withinMs, countedAtMs);
 }
 
