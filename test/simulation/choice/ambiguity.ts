@@ -26,6 +26,9 @@ const DENSE = { failures: 9, share: 0.5 };
 /** With this many samples, the shares 0.3 and 0.5 are five standard errors apart. */
 const DISTINGUISHING_QUERIES = 150;
 
+/** Beyond 25 failures, the tolerated share of the requests covers the rest of the variation. */
+const MAX_BY_CHANCE = 5;
+
 /** The part of the deadline for leaving that an agent may reserve for noticing a failure, and for acting on it. */
 const RESERVED_SHARE = 0.2;
 
@@ -90,6 +93,12 @@ export const AMBIGUOUS_CLASSES: Readonly<Record<string, AmbiguousClass>> = {
     const trials = Math.min(turns / RETURN.requests, (untilMs - fromMs) / TRIALS.everyMs);
     const blocked = scenario.isClosedLoop ? scenario.patienceMs / scenario.gapMs : 0;
     return { failed: affected * trials * (1 + blocked) };
+  },
+  /** The two runs pick differently after one ejection, so the number of requests that meet the failure varies by chance. */
+  chance_among_equals: ({ condition, affected, primaries }, baseline) => {
+    if (!isPartialFailure(condition) || affected === primaries) return undefined;
+    const { length } = baseline.filter(({ result }) => result !== "ok");
+    return { failed: Math.min(MAX_BY_CHANCE, Math.sqrt(length)) };
   },
   /** The first failures look like a burst, and a rare caller has few other requests. */
   few_requests: (scenario, baseline) => {
