@@ -14,6 +14,9 @@ import type { ReportersCommand } from "./reporters.ts";
 /** The largest fleet leaves room below the limit of 250,000, because a replacement registers before it deregisters. */
 const SIZES = [100, 5_000, 100_000, 240_000];
 
+/** Beyond this size, three replicas on two cores cannot decode the reports of a busy fleet. */
+const MAX_BUSY = 100_000;
+
 const MAX_SERVICES = 500;
 const MIN_PER_SERVICE = 20;
 
@@ -72,7 +75,8 @@ async function measure(size: number, say: SizingOptions["say"]): Promise<Record<
     await Promise.all([churn(), watch("churn")]);
     figures["replica_mb"] = largestMb();
     figures["agent_mb"] = (await agentBytes(replicas[0].address)) / 1e6;
-    say(`all instances get requests: ${JSON.stringify(figures)}`);
+    if (size > MAX_BUSY) return figures;
+    say("all instances get requests");
     await reporters.ask({ addresses, serviceCount: size / perService, perService });
     await delay(BUSY_LEAD_MS);
     const startMs = performance.now();
