@@ -5,6 +5,7 @@ import {
   aRegisterInput,
 } from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
+import { aLeaseKey } from "../../../../../test/support/registry/builders.ts";
 import { ReplicaPair } from "../../../../../test/support/replication/replica-pair.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { ControlPlane } from "../../start.ts";
@@ -352,4 +353,18 @@ test("registering a Eureka instance again restarts its lease, and creates no sec
 
 test("the Eureka API returns 404 for an unknown HTTP method, even if the method is named like an Object property", async () => {
   expect((await ask("toString /eureka/apps/ORDERS/a")).status).toBe(404);
+});
+
+test("a drain names Eureka clients as unverified once one has fetched the registry", async () => {
+  for (const id of ["a", "b"]) plane.replica.register(aRegisterInput({ id }));
+  const reservations = async () => {
+    const { pending } = await plane.replica.drain(aLeaseKey("a"), 0, new AbortController().signal);
+    return pending.map(({ kind, detail }) => `${kind}: ${detail}`);
+  };
+  expect(await reservations()).toEqual([]);
+  await applications();
+  clock.advance(2_000);
+  expect(await reservations()).toEqual([
+    expect.stringMatching(/^assumed-idle: a Eureka client read the service 2 s ago/),
+  ]);
 });
