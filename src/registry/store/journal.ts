@@ -74,10 +74,12 @@ export class Journal {
    * @returns the segment's number. Any later snapshot covers all segments up to that number.
    */
   async startSegment(): Promise<number> {
-    await this.#flushing;
-    await this.#endSegment();
+    while (this.#flushing !== undefined) await this.#flushing;
+    // An entry that arrives while the file closes opens the next segment, which the snapshot does not cover.
+    const last = this.#number;
     this.bytes = 0;
-    return this.#number;
+    await this.#endSegment();
+    return last;
   }
 
   /** Deletes the segments up to `number`, once a snapshot contains them. */
