@@ -67,6 +67,7 @@ function responsesFor(path: string): Map<string, unknown> {
         },
       },
       "hasIdentity()": false,
+      "joinedWith()": undefined,
       "isInitialised()": false,
       "readPolicies()": [{ key: "Policy/default/orders" }],
       ...(path === "endpoints" && { instances: Array(3).fill(anInstanceListing()) }),
