@@ -1,4 +1,7 @@
 import type { EndpointState } from "../shared/core/endpoint.ts";
+import { RepeatedLogFilter } from "../shared/core/repeated-messages.ts";
+import type { Log } from "../shared/log/log.ts";
+import type { Clock } from "../shared/timing/clock.ts";
 import type { InstanceRecord } from "./core/record.ts";
 import type { RegistryObserver } from "./core/registry-listener.ts";
 
@@ -8,10 +11,15 @@ import type { RegistryObserver } from "./core/registry-listener.ts";
  */
 export class MemoryAdmission implements RegistryObserver {
   readonly #lowReplicaId: () => string | undefined;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #warnings = new RepeatedLogFilter();
   #vacancies = 0;
 
   /** @param lowReplicaId returns the id of a replica that is nearly out of memory */
-  constructor(lowReplicaId: () => string | undefined) {
+  constructor(lowReplicaId: () => string | undefined, clock: Clock, log: Log) {
+    this.#clock = clock;
+    this.#log = log;
     this.#lowReplicaId = lowReplicaId;
   }
 
@@ -28,6 +36,9 @@ export class MemoryAdmission implements RegistryObserver {
     const replicaId = this.#lowReplicaId();
     if (replicaId === undefined) this.#vacancies = 0;
     if (replicaId === undefined || this.#vacancies > 0) return undefined;
-    return `replica ${replicaId} is nearly out of memory, so no more instances can register; give it more memory, or remove instances`;
+    const refusal = `replica ${replicaId} is nearly out of memory, so no more instances can register; give it more memory, or remove instances`;
+    if (this.#warnings.isDue(refusal, this.#clock.nowMs()))
+      this.#log.warn({}, `a registration was refused: ${refusal}`);
+    return refusal;
   }
 }

@@ -125,7 +125,11 @@ export function assembleReplica(
   const self = { replicaId, epoch };
   const asksUnowned = options.cluster?.prober !== undefined;
   const isLowOnMemory = (): boolean => options.host.heapRoom?.isLow === true;
-  const memory = new MemoryAdmission(() => (isLowOnMemory() ? replicaId : members.lowOnMemoryId));
+  const memory = new MemoryAdmission(
+    () => (isLowOnMemory() ? replicaId : members.lowOnMemoryId),
+    clock,
+    log,
+  );
   const memoryRefusal = (): string | undefined => memory.refusal();
   const rules = { self, asksUnowned, retentionMs, memoryRefusal, recoversUntilMs: settlesAtMs };
   const known = options.cluster && { others: othersIn(() => cluster) };
