@@ -7,42 +7,13 @@ import {
 } from "../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../test/support/registry/builders.ts";
+import { MemoryStore } from "../../test/support/registry/memory-store.ts";
 import { FakeCluster } from "../../test/support/replication/fake-cluster.ts";
 import type { ControlPlane } from "../apps/control-plane/start.ts";
 import { restoreRegistry } from "./restore.ts";
-import type {
-  JournalEntry,
-  LoadedState,
-  RegistryStore,
-  SnapshotHeader,
-  SnapshotRecord,
-} from "./store/registry-store.ts";
+import type { SnapshotHeader, SnapshotRecord } from "./store/registry-store.ts";
 
 /** An in-memory store that survives simulated restarts. */
-class MemoryStore implements RegistryStore {
-  header: SnapshotHeader | undefined;
-  records: SnapshotRecord[] = [];
-  journal: JournalEntry[] = [];
-  snapshotCount = 0;
-
-  load(): LoadedState {
-    return { header: this.header, records: this.records, journal: this.journal, problems: [] };
-  }
-
-  async appendJournal(entry: JournalEntry): Promise<void> {
-    this.journal.push(entry);
-  }
-
-  async writeSnapshot(records: Iterable<SnapshotRecord>, header: SnapshotHeader): Promise<void> {
-    this.records = [...records];
-    this.header = header;
-    this.journal = [];
-    this.snapshotCount++;
-  }
-
-  async close(): Promise<void> {}
-}
-
 const input = (id: string) => aRegisterInput({ id, registrationId: `r-${id}` as never });
 
 /** Runs a replica that registers a, b and c, writes a snapshot, drains a and deregisters b. Returns its epoch. */

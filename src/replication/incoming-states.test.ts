@@ -16,7 +16,12 @@ function aMerger() {
     id,
     state: [aProcessState({ id: "a" }, { owner: "owner", firstHlc, revision })],
   });
-  const merger = new IncomingStateMerger(registry, clock, () => true);
+  const merger = new IncomingStateMerger(
+    registry,
+    clock,
+    () => true,
+    () => {},
+  );
   return { clock, registry, merger, futureEntry };
 }
 

@@ -3,6 +3,7 @@ import { hlcWallMs } from "../registry/core/hlc.ts";
 import { joinStates, type ProcessState } from "../registry/core/instance-state.ts";
 import type { Registry } from "../registry/core/registry.ts";
 import type { Clock } from "../shared/timing/clock.ts";
+import { expiredAsGuess, ForgottenRemovals } from "./core/forgotten-removals.ts";
 import type { StateEntry } from "./core/messages.ts";
 
 /** The maximum number of delayed future-dated entries. More means a badly wrong clock, so waiting is useless. */
@@ -22,14 +23,26 @@ type FutureDatedEntry = StateEntry & {
 const NOTHING = { isNews: false, isOutdated: false };
 
 export class IncomingStateMerger {
+  readonly forgotten: ForgottenRemovals;
   readonly #registry: Registry;
   readonly #clock: Clock;
   readonly #isHeard: (replicaId: string) => boolean;
+  readonly #written: (entry: StateEntry) => void;
   /** Entries that are delayed because their registration time is so far ahead that they would win every conflict. */
   readonly #early = new Map<string, FutureDatedEntry>();
 
-  /** @param clock a clock with the cluster's agreed wall time, for checking other replicas' timestamps */
-  constructor(registry: Registry, clock: Clock, isHeard: (replicaId: string) => boolean) {
+  /**
+   * @param clock a clock with the cluster's agreed wall time, for checking other replicas' timestamps
+   * @param written sends an instance's state to all replicas
+   */
+  constructor(
+    registry: Registry,
+    clock: Clock,
+    isHeard: (replicaId: string) => boolean,
+    written: (entry: StateEntry) => void,
+  ) {
+    this.forgotten = new ForgottenRemovals(registry.retentionMs / 2);
+    this.#written = written;
     this.#isHeard = isHeard;
     this.#registry = registry;
     this.#clock = clock;
@@ -77,7 +90,19 @@ export class IncomingStateMerger {
 
   #apply(entry: StateEntry, from: string): ReturnType<Registry["merge"]> {
     const time = { nowMs: this.#clock.nowMs(), wallMs: this.#clock.wallMs() };
-    return this.#registry.merge(entry.service, entry.id, this.#believed(entry, from), time);
+    const { service, id, state } = entry;
+    const registry = this.#registry;
+    this.forgotten.received(state, time.nowMs);
+    if (!this.forgotten.isFromBefore(state, time.nowMs) || registry.stateOf(service, id).length > 0)
+      return registry.merge(service, id, this.#believed(entry, from), time);
+    const result = registry.merge(
+      service,
+      id,
+      expiredAsGuess(state, registry.hlc.tick(time.wallMs)),
+      time,
+    );
+    this.#written(entry);
+    return result;
   }
 
   /** Drops other replicas' guesses about an instance whose owner is reachable, because the owner is authoritative. */

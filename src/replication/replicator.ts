@@ -100,6 +100,7 @@ export class Replicator {
       registry,
       options.clusterClock,
       (replicaId) => this.peers.get(replicaId)?.isHeard(clock.nowMs()) === true,
+      ({ service, id }) => this.written(service, id),
     );
     this.#pulls = new PeerPulls({
       ...options,
@@ -271,6 +272,9 @@ export class Replicator {
     const { clusterClock, publish } = this.#options;
     const time = { nowMs: clusterClock.nowMs(), wallMs: clusterClock.wallMs() };
     const heard = this.#heard().map(({ received }) => received.replicaId);
+    for (const id of heard)
+      if (this.peers.get(id)?.isSynced && !this.incoming.holdsBack(id))
+        this.incoming.forgotten.synced(id, time.nowMs);
     this.#absence.end(heard, time);
     publish();
   }

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { MAX_LOG_ENTRIES } from "../../../src/replication/core/change-log.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { aLeaseKey } from "../../support/registry/builders.ts";
+import { MemoryStore } from "../../support/registry/memory-store.ts";
 import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 const HOUR_MS = 3_600_000;
@@ -74,5 +75,104 @@ test(
     cluster.network.connect("two");
     await passWithBeats(60_000, 100);
     expect([idsAt(again), idsAt(two)]).toEqual([["b"], ["b"]]);
+  },
+);
+
+function recordAt({ replica }: Plane, id: string) {
+  return replica.registry.find(aLeaseKey(id)) ?? expect.unreachable(`${id} is not registered`);
+}
+
+const SHORT = { retentionMs: 60_000 };
+
+/** Starts three replicas, and registers instances at the first one. */
+async function threeWith(store?: MemoryStore) {
+  const cluster = new FakeCluster();
+  const one = cluster.replica("one", "one", { ...SHORT, ...(store && { store }) });
+  const [two, three] = ["two", "three"].map((id) => cluster.replica(id, id, SHORT)) as [
+    Plane,
+    Plane,
+  ];
+  await cluster.pass(3_000);
+  const session = one.replica.attach("client", { notice() {}, drain() {}, end() {} });
+  for (const id of ["kept", "removed"]) session.register(aRegisterInput({ id }));
+  session.flush();
+  await cluster.pass(3_000);
+  const everListed = new Set<string>();
+  const watch = async (ms: number, each = () => {}): Promise<void> => {
+    for (let passed = 0; passed < ms; passed += 10) {
+      each();
+      await cluster.pass(10);
+      for (const id of [...idsAt(two), ...idsAt(three)]) everListed.add(id);
+    }
+  };
+  return { cluster, one, two, three, session, everListed, watch };
+}
+
+test(
+  "an instance that was removed while its replica was cut off does not return",
+  PATIENCE,
+  async () => {
+    const { cluster, one, two, session, everListed, watch } = await threeWith();
+    // The replica itself renews such a lease, as for a Consul service.
+    session.register({ ...aRegisterInput({ id: "removed" }), isProvisional: true });
+    session.flush();
+    await cluster.pass(2_000);
+    cluster.network.disconnect("one");
+    await two.replica.evict(aLeaseKey("removed"));
+    session.register(aRegisterInput({ id: "meanwhile" }));
+    session.flush();
+    for (let i = 0; i < 60; i++) {
+      session.beat();
+      await cluster.pass(5_000, 500);
+    }
+    expect(two.replica.registry.tombstones.size).toBe(0);
+    cluster.network.connect("one");
+    await watch(30_000, () => session.beat());
+    expect([...everListed]).not.toContain("removed");
+    expect([idsAt(one), idsAt(two)]).toEqual([
+      ["kept", "meanwhile"],
+      ["kept", "meanwhile"],
+    ]);
+  },
+);
+
+test(
+  "a drained instance that was removed while its replica was stopped does not return",
+  PATIENCE,
+  async () => {
+    const store = new MemoryStore();
+    const { cluster, one, two, everListed, watch } = await threeWith(store);
+    await one.registry.setDraining(recordAt(one, "removed"), true);
+    await cluster.pass(2_000);
+    cluster.network.kill("one");
+    const saved = Object.assign(new MemoryStore(), { ...store, journal: [...store.journal] });
+    await two.replica.evict(aLeaseKey("removed"));
+    await cluster.pass(300_000, 500);
+    const again = cluster.replica("one", "again", { ...SHORT, store: saved });
+    expect(idsAt(again)).toContain("removed");
+    await watch(8_000);
+    expect([...everListed]).toEqual(["kept"]);
+    expect(idsAt(again)).toEqual(["kept"]);
+  },
+);
+
+test(
+  "an instance that the others gave up returns if its client stayed with the cut-off replica",
+  PATIENCE,
+  async () => {
+    const { cluster, one, two, session, watch } = await threeWith();
+    cluster.network.disconnect("one");
+    for (const id of idsAt(two)) two.registry.expire(recordAt(two, id));
+    for (let i = 0; i < 80; i++) {
+      session.beat();
+      await cluster.pass(5_000, 500);
+    }
+    expect([idsAt(two), two.replica.registry.tombstones.size]).toEqual([[], 0]);
+    cluster.network.connect("one");
+    await watch(15_000, () => session.beat());
+    expect([idsAt(one), idsAt(two)]).toEqual([
+      ["kept", "removed"],
+      ["kept", "removed"],
+    ]);
   },
 );
