@@ -46,6 +46,8 @@ export interface DrainBlocker {
   readonly agentId: string;
   readonly reason: PendingReason;
   readonly detail: string;
+  /** For a client that may still use a cached list, the time until the drain stops waiting for that client. */
+  readonly remainingMs?: number | undefined;
 }
 
 export type PendingReason = DrainBlockReason | "unknown";

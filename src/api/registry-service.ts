@@ -1,8 +1,8 @@
-import type { RegistryProtocol } from "../discovery/core/drain-state/blocker.ts";
 import type { ReplicaKnowledge } from "../discovery/core/replica-knowledge.ts";
 import type { ServiceView } from "../discovery/core/service-view.ts";
 import type { AgentView } from "../discovery/watch/agent-views.ts";
 import type { DrainResult } from "../drains/core/drain-result.ts";
+import type { ListReader } from "../drains/served-lists.ts";
 import type { AttachSink, DeregisterResult } from "../registry/attach-sink.ts";
 import type { RegisterInput } from "../registry/core/admission.ts";
 import type { InstanceRecord, RegisteredService } from "../registry/core/record.ts";
@@ -20,6 +20,7 @@ import type { ExplainedWeight } from "../shared/core/weight-source.ts";
 import type { PermissionVerb, Principal } from "../shared/listener/authorizer.ts";
 import type { BusState } from "../shared/nats/bus.ts";
 import type { PolicyStoreState } from "../shared/nats/policy-store.ts";
+import type { MaintenanceService } from "./maintenance-service.ts";
 import type { MeshEvent } from "./mesh-event.ts";
 import type { ServerProcessState, StateDirectoryState, StatusSummary } from "./server.ts";
 
@@ -88,14 +89,15 @@ export interface ServiceCatalog {
 export interface RegistryService {
   readonly replicaId: string;
   readonly knowledge: ReplicaKnowledge;
+  readonly maintenance: MaintenanceService;
   /** @param read decodes the registration; if it throws, the registration is counted as rejected */
   register(caller: Principal, read: () => RegisterInput): InstanceRecord;
   /** Resolves when a registration is on disk, unless the disk fails or is slow; `undefined` without a disk. */
   trySave(record: InstanceRecord): Promise<void> | undefined;
   /** Returns the reasons why clients will be unable to reach an instance that `caller` has just registered. */
   warningsFor(caller: Principal, record: InstanceRecord): RegistrationWarning[];
-  /** See `ServedLists.reading`. */
-  reading(protocol: RegistryProtocol, what: ServiceView | string): () => void;
+  /** See `ServedLists.reading`. A reader that may not see the target does not count. */
+  reading(reader: ListReader, target: string): () => void;
   /** Checks a permission, for protocols that act on a registration without calling the other methods. */
   checkRight(caller: Principal, verb: PermissionVerb, target: ServiceKey | LeaseKey): void;
   /** Rejects a caller that has no permissions at all. */
@@ -136,7 +138,7 @@ export interface RegistryService {
     deadlineMs: number | undefined,
     signal: AbortSignal,
   ): Promise<DrainResult>;
-  /** @returns the revision number of this operator decision */
+  /** Without a registration id, also ends the instance's own maintenance. @returns the revision number of this operator decision */
   undrain(caller: Principal, lease: LeaseKey): Promise<number>;
   attach(caller: Principal, clientId: string, sink: AttachSink): AttachSession;
   /** @param namespace `""` for all namespaces */

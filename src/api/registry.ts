@@ -19,7 +19,9 @@ import {
   named,
   optional,
   required,
+  type Shape,
   same,
+  type ValueOf,
   wallMillis,
 } from "../shared/wire/shape.ts";
 
@@ -35,7 +37,9 @@ const leaseToken = convert<Buffer, Uint8Array>(
   (bytes) => Buffer.from(bytes),
 );
 
-export const REGISTRATION_CODEC = message<Omit<wire.RegisterRequest, "unansweredMs">>()({
+export const REGISTRATION_CODEC = message<
+  Omit<wire.RegisterRequest, "unansweredMs" | "processAgeMs">
+>()({
   instance,
   serviceDefaults,
   leaseToken,
@@ -58,14 +62,20 @@ export const DRAIN_REQUEST_CODEC = message<wire.DrainRequest>()({
   deadline: millis,
 });
 
+const PENDING_AGENT_FIELDS = message<Omit<wire.PendingAgent, "remainingMs">>()({
+  reason: enumShape(wire.PendingReason, "PENDING_REASON", "unknown"),
+});
+
+/** The optional field is copied too. */
+const PENDING_AGENT_CODEC: Shape<
+  wire.PendingAgent,
+  ValueOf<typeof PENDING_AGENT_FIELDS> & Pick<wire.PendingAgent, "remainingMs">
+> = PENDING_AGENT_FIELDS;
+
 export const DRAIN_REPORT_CODEC = message<wire.DrainResponse>()({
   // An unknown outcome is an error, so that it is never mistaken for a safe outcome.
   outcome: required("a known outcome", enumShape(wire.DrainOutcome, "DRAIN_OUTCOME", undefined)),
-  pending: list(
-    message<wire.PendingAgent>()({
-      reason: enumShape(wire.PendingReason, "PENDING_REASON", "unknown"),
-    }),
-  ),
+  pending: list(PENDING_AGENT_CODEC),
   waited: millis,
 });
 

@@ -3,6 +3,12 @@ import * as admin from "../gen/weir/v1/admin.ts";
 import { BackupServiceService } from "../gen/weir/v1/backup.ts";
 import * as discovery from "../gen/weir/v1/discovery.ts";
 import { IdentityServiceService } from "../gen/weir/v1/identity.ts";
+import {
+  type Maintenance,
+  MaintenanceServiceService,
+  type StartMaintenanceRequest,
+  type StartMaintenanceResponse,
+} from "../gen/weir/v1/maintenance.ts";
 import { PolicyServiceService } from "../gen/weir/v1/policy.ts";
 import { RegionServiceService } from "../gen/weir/v1/region.ts";
 import { ResourceServiceService } from "../gen/weir/v1/resource.ts";
@@ -14,11 +20,12 @@ import { WeightServiceService } from "../gen/weir/v1/weight.ts";
 import { CLUSTER_MESSAGE } from "../replication/cluster-status.ts";
 import { durationToMs } from "../shared/wire/duration.ts";
 import { endpointFromWire, endpointToWire } from "../shared/wire/endpoint.ts";
-import { convert, list, message, optional, required } from "../shared/wire/shape.ts";
+import { convert, list, message, optional, required, same } from "../shared/wire/shape.ts";
 import { tapBatchFromWire } from "../telemetry/wire/tap.ts";
 import { AGENT_SERVICES } from "./agent-services.ts";
 import { ALARM_REPORT_CODEC } from "./alarms.ts";
 import { SERVICE_CALLERS_CODEC } from "./callers.ts";
+import { DRAIN_REPORT_CODEC } from "./registry.ts";
 import { SERVER_STATUS_CODEC } from "./server.ts";
 import { SERVICE_TRAFFIC_CODEC, TRAFFIC_DETAIL_CODEC } from "./traffic.ts";
 
@@ -31,6 +38,14 @@ const EXPLANATION = message<discovery.ExplainResponse>()({
       endpoint: required("an endpoint", optional(convert(endpointFromWire, endpointToWire))),
     }),
   ),
+});
+
+/** Added to the deadline of the wait, because the record is stored first. */
+const MAINTENANCE_GRACE_MS = 15_000;
+
+const START_MAINTENANCE_CODEC = message<StartMaintenanceResponse>()({
+  maintenance: required("a record", same<Maintenance | undefined>()),
+  drain: required("a result", optional(DRAIN_REPORT_CODEC)),
 });
 
 /** The control plane's gRPC services. `methods` lists only the methods that need `MethodOptions`. */
@@ -68,6 +83,16 @@ export const GRPC_SERVICES = {
   },
   backups: { definition: BackupServiceService, methods: {} },
   identity: { definition: IdentityServiceService, methods: {} },
+  maintenance: {
+    definition: MaintenanceServiceService,
+    methods: {
+      startMaintenance: {
+        timeoutMs: ({ deadline }: StartMaintenanceRequest) =>
+          (durationToMs(deadline) ?? 0) + MAINTENANCE_GRACE_MS,
+        read: START_MAINTENANCE_CODEC.read,
+      },
+    },
+  },
   policies: { definition: PolicyServiceService, methods: {} },
   regions: { definition: RegionServiceService, methods: {} },
   resources: { definition: ResourceServiceService, methods: {} },

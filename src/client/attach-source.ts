@@ -19,6 +19,8 @@ export interface Registration {
   readonly leaseToken: Uint8Array;
   /** The time since the registration was first sent, if no response has arrived. */
   readonly unansweredMs?: number;
+  /** The time since the application's process started, if that is another process. */
+  readonly processAgeMs?: number;
 }
 
 export type RegistrationResult =

@@ -18,6 +18,9 @@ const FIRST_STEP_MS = 100;
 const RECONNECT_MS = 3_000;
 const RECONNECT_CHECK_MS = 100;
 
+/** How long a process in a container waits for cached lists by default. Docker kills the process after 10 s. */
+export const CONTAINER_LIST_WAIT_MS = 7_500;
+
 export interface DrainContext {
   readonly connection: ConnectionState;
   readonly replicas: readonly string[];
@@ -33,6 +36,8 @@ export interface DrainApi {
 export interface DrainDependencies {
   readonly clock: Clock;
   readonly openApi: (address: string) => DrainApi;
+  /** The monotonic time after which the drain no longer waits for clients with cached lists. */
+  readonly listsUntilMs?: number | undefined;
 }
 
 /**
@@ -43,7 +48,7 @@ export interface DrainDependencies {
 export async function drainInstance(
   plane: DrainContext,
   local: LocalInstance,
-  { clock, openApi }: DrainDependencies,
+  { clock, openApi, listsUntilMs = Number.POSITIVE_INFINITY }: DrainDependencies,
   budgetMs: number,
 ): Promise<DrainReport | undefined> {
   const deadlineMs = clock.nowMs() + budgetMs;
@@ -58,10 +63,14 @@ export async function drainInstance(
     others.tellIfNeeded(lease, answer);
     if (answer === "away") await pause(clock, RECONNECT_CHECK_MS);
     else report = answer;
-    if (report !== undefined && isDrainOver(report)) break;
+    if (report !== undefined && isWaitOver(report, clock.nowMs() >= listsUntilMs)) break;
   }
   others.close();
   return report && { ...report, waitedMs: clock.nowMs() - (deadlineMs - budgetMs) };
+}
+
+function isWaitOver(report: DrainReport, isLateForLists: boolean): boolean {
+  return isDrainOver(report) || (isLateForLists && listWaitMsOf(report) > STEP_MS);
 }
 
 /**
@@ -144,4 +153,11 @@ export function isDrainOver({ outcome, pending }: DrainReport): boolean {
   if (outcome === "safe") return true;
   const isLast = pending.some(({ reason }) => reason === "last-endpoint");
   return isLast && pending.every(({ reason }) => IDLE_REASONS.has(reason));
+}
+
+/** Returns how much longer a drain needs if only clients with cached lists delay it, and otherwise 0. */
+export function listWaitMsOf({ outcome, pending }: DrainReport): number {
+  const timesMs = pending.map(({ remainingMs }) => remainingMs ?? Number.POSITIVE_INFINITY);
+  const longestMs = Math.max(0, ...timesMs);
+  return outcome === "safe" || !Number.isFinite(longestMs) ? 0 : longestMs;
 }

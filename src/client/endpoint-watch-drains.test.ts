@@ -104,3 +104,19 @@ test("after a reconnect, the watch reports its draining endpoints to the new ser
     ["a", 0],
   ]);
 });
+
+test("the watch acknowledges a drain only when it is saved, or after 2 s", async () => {
+  for (const isSaved of [true, false]) {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const { source, clock } = startOrdersWatch({ save: () => promise });
+    source.last.welcome();
+    source.last.listener.update(aSnapshot([ENDPOINT_A_DRAINING, ENDPOINT_B]));
+    clock.advance(1_999);
+    await new Promise(setImmediate);
+    expect(source.last.written).not.toContain("ack");
+    if (isSaved) resolve();
+    else clock.advance(1);
+    await new Promise(setImmediate);
+    expect(source.last.written).toContain("ack");
+  }
+});

@@ -43,6 +43,8 @@ const SILENCE_FACTOR = 2.5;
 /** Minimum interval between resubscriptions to a service that stays out of sync. */
 export const RESUBSCRIBE_RETRY_MS = 60_000;
 
+const MAX_SAVE_WAIT_MS = 2_000;
+
 /** How long a stop waits for the server to close the stream. */
 const GOODBYE_MS = 1_000;
 
@@ -81,6 +83,8 @@ export interface EndpointWatchOptions extends ConnectionDependencies {
   readonly requests?: InFlightRequestSource;
   /** The version vector of the endpoints that the client already has. Default: none. */
   readonly seen?: VersionVector;
+  /** Saves the endpoints for the next run. A drain is acknowledged only afterwards, so that a crash cannot undo it. */
+  readonly save?: (() => Promise<unknown>) | undefined;
   readonly onLimits?: (limits: LimitShares) => void;
   /** Called repeatedly, with whether all replicas read status reports. */
   readonly onSharesStatus?: (isShared: boolean) => void;
@@ -112,6 +116,8 @@ export class EndpointWatch {
   readonly #askedAgainAtMs = new Map<ServiceKey, number>();
   /** Services whose local endpoints differ from the server's endpoints. */
   readonly #outOfSync = new Set<ServiceKey>();
+  /** Resolves when the drains so far are saved; `undefined` if they are. */
+  #saving: Promise<unknown> | undefined;
   #cancelRetry: (() => void) | undefined;
   #goodbye: (() => void) | undefined;
   /** Last reported number of requests in flight, by `inFlightKey`. */
@@ -284,13 +290,14 @@ export class EndpointWatch {
   #sendAcks(acks: readonly ResourceAck[]): void {
     const stream = this.#stream;
     const { requests } = this.#options;
-    if (requests?.applied === undefined) {
+    const saving = this.#saving;
+    if (requests?.applied === undefined && saving === undefined) {
       stream?.acknowledge(acks);
       return;
     }
     for (const ack of acks) {
       const key = serviceKey(ack.nonce.namespace, ack.nonce.service);
-      void requests.applied(key).then(() => stream?.acknowledge([ack]));
+      void Promise.all([requests?.applied?.(key), saving]).then(() => stream?.acknowledge([ack]));
     }
   }
 
@@ -361,11 +368,26 @@ export class EndpointWatch {
     const reported = [...draining, ...this.#busyAgain(key, draining)];
     // Sends the in-flight counts before the ACK, or the server would trust a stale count from an earlier drain.
     if (reported.length > 0 && this.#hello.isDataPlane) this.#reportInFlight(key, reported);
+    if (draining.length > 0 && this.#hello.isDataPlane) this.#save();
     this.#acks.add({ nonce, rejected, digestMismatch, held }, isUrgent);
     if (rejected.length > 0) {
       const fields = { service: key, rejected };
       this.#options.log.warn(fields, "endpoints that cannot be used; keeping their former content");
     }
+  }
+
+  /** The wait is limited, because a slow disk must not hold up the updates of all services. */
+  #save(): void {
+    const { save, clock } = this.#options;
+    if (save === undefined) return;
+    const { promise, resolve } = Promise.withResolvers<unknown>();
+    const cancel = clock.after(MAX_SAVE_WAIT_MS, () => resolve(undefined));
+    const saving = Promise.all([this.#saving, promise]).then(() => {
+      cancel();
+      if (this.#saving === saving) this.#saving = undefined;
+    });
+    this.#saving = saving;
+    void save().then(resolve);
   }
 
   /**

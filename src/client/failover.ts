@@ -34,6 +34,7 @@ const IS_REPEATABLE: {
     rotate: false,
     setMode: false,
   },
+  maintenance: { endMaintenance: true, listMaintenance: true, startMaintenance: true },
   policies: {
     applyPolicy: false,
     deletePolicy: false,

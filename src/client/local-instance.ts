@@ -23,6 +23,8 @@ export interface LocalInstance {
   readonly otherProgramHost?: string;
   /** For an instance without a probe: whether to make one test connection to find where the program listens. */
   readonly isLookedFor?: boolean;
+  /** When the application started. An operator's drain from after that time outlasts a restart of the agent. */
+  readonly startedAtWallMs?: number | undefined;
   /** If set, every drain of the instance announces a replacement, for which callers wait at most this long. */
   readonly restartHoldMs?: number;
 }

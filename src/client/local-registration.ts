@@ -153,6 +153,7 @@ export function metadataToRegister({ local, restartAnnouncement }: LocalRegistra
 export function toRegistrationRequest(
   registration: LocalRegistration,
   nowMs: number,
+  wallMs: number,
 ): Registration {
   const { local, registrationId, generation, health, leaseToken } = registration;
   const instance = {
@@ -168,6 +169,9 @@ export function toRegistrationRequest(
     defaults: local.defaults,
     leaseToken,
     ...(unansweredMs > 0 && { unansweredMs }),
+    ...(local.startedAtWallMs !== undefined && {
+      processAgeMs: Math.max(0, wallMs - local.startedAtWallMs),
+    }),
   };
 }
 

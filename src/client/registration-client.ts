@@ -386,7 +386,7 @@ export class RegistrationClient {
       this.#batches.set(++this.#requests, batch);
       session.register(
         this.#requests,
-        batch.map((entry) => toRegistrationRequest(entry, nowMs)),
+        batch.map((entry) => toRegistrationRequest(entry, nowMs, this.#options.clock.wallMs())),
       );
     }
   }

@@ -7,6 +7,7 @@ import { EXTERNAL_RULES } from "./external-rules.ts";
 import { FLEET_RULES } from "./fleet-rules.ts";
 import { GATEWAY_RULES } from "./gateway-rules.ts";
 import { IDENTITY_RULES } from "./identity-rules.ts";
+import { MAINTENANCE_RULES } from "./maintenance-rules.ts";
 import { NATS_RULES } from "./nats-rules.ts";
 import { OWN_NATS_RULES, withOwnNatsAdvice } from "./own-nats-rules.ts";
 import { POLICY_STORE_RULES } from "./policy-store-rules.ts";
@@ -30,6 +31,7 @@ const OF_SHARED_FACTS: readonly DiagnosisRule[] = [
   ...OWN_NATS_RULES,
   ...REGISTRY_RULES,
   ...SERVICE_RULES,
+  ...MAINTENANCE_RULES,
   ...EXTERNAL_RULES,
   ...ACCESS_RULES,
   ...TCP_RULES,

@@ -2,6 +2,7 @@ import type { ClusterMember, ClusterSummary } from "../replication/cluster-statu
 import { formatDuration } from "../shared/core/duration-text.ts";
 import { withoutPort } from "../shared/core/host-port.ts";
 import { isThisMachine } from "../shared/core/loopback.ts";
+import { isSameBuild, splitSoftwareVersion } from "../shared/core/software-version.ts";
 import type { MeshFacts } from "./facts.ts";
 import {
   abbreviateList,
@@ -199,10 +200,12 @@ export const CLUSTER_RULES: readonly DiagnosisRule[] = [
   {
     id: "member-version-skew",
     severity: "warning",
-    title: "Replicas run different versions",
+    title: "Replicas run different versions or commits",
     why: "Replicas that are one minor release apart work together during an upgrade. Some new features are unavailable until every replica is upgraded.",
     find: ofOthers((member, { server }) =>
-      !isLive(member) || server === undefined || member.softwareVersion === server.softwareVersion
+      !isLive(member) ||
+      server === undefined ||
+      isSameBuild(member.softwareVersion, server.softwareVersion)
         ? undefined
         : {
             what: `This peer runs ${member.softwareVersion}, but the checked replica runs ${server.softwareVersion}.`,
@@ -268,5 +271,5 @@ export const CLUSTER_RULES: readonly DiagnosisRule[] = [
 const isLocal = ({ address }: ClusterMember): boolean => isThisMachine(withoutPort(address));
 
 function newerOf(a: string, b: string): string {
-  return a.localeCompare(b, "en", { numeric: true }) > 0 ? a : b;
+  return splitSoftwareVersion(a.localeCompare(b, "en", { numeric: true }) > 0 ? a : b).version;
 }

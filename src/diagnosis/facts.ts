@@ -7,6 +7,7 @@ import type {
   ServiceSummary,
 } from "../api/control-plane-api.ts";
 import type { ExternalServiceSummary } from "../discovery/core/external-view.ts";
+import type { Maintenance } from "../gen/weir/v1/maintenance.ts";
 import type { RegionView } from "../gen/weir/v1/region.ts";
 import type { CallerDifference } from "../gen/weir/v1/route.ts";
 import type { ClusterSummary } from "../replication/cluster-status.ts";
@@ -42,6 +43,7 @@ export interface MeshFacts {
   /** The problems that agents report; `undefined` if the server is too old to collect them. */
   readonly reported?: ReportedStatus | undefined;
   readonly regions?: readonly RegionView[] | undefined;
+  readonly maintenance?: readonly Maintenance[] | undefined;
   /** `undefined` without a CA. A service's Access resource can override the mode. */
   readonly meshMode?: SecurityMode | undefined;
   /** Replicas that use a copy of another replica's key; `undefined` without a CA. */

@@ -1,5 +1,6 @@
 import { formatDuration } from "../shared/core/duration-text.ts";
 import { isMirrorAgentId } from "../shared/core/mirror-agent-id.ts";
+import { isSameBuild, splitSoftwareVersion } from "../shared/core/software-version.ts";
 import type { AgentFacts, MeshFacts } from "./facts.ts";
 import { instancesOfPods, kubectlCommandFor } from "./pods.ts";
 import {
@@ -130,7 +131,7 @@ export const FLEET_RULES: readonly DiagnosisRule[] = [
   {
     id: "version-skew",
     severity: "warning",
-    title: "An agent or the weir command runs a different version than the control plane",
+    title: "An agent or the weir command runs a different version or commit than the control plane",
     why: "Versions within one minor release are compatible. Across minor releases, API methods may be missing and unknown fields are ignored.",
     find: (facts) => {
       const { server, agents, cliVersion } = facts;
@@ -138,7 +139,7 @@ export const FLEET_RULES: readonly DiagnosisRule[] = [
       const mine = server.softwareVersion;
       const others = new Map<string, string[]>();
       const note = (version: string, program: string): void => {
-        if (version === mine || !isKnown(version) || !isKnown(mine)) return;
+        if (isSameBuild(version, mine) || !isKnown(version) || !isKnown(mine)) return;
         others.set(version, [...(others.get(version) ?? []), program]);
       };
       note(cliVersion, "this program");
@@ -146,7 +147,7 @@ export const FLEET_RULES: readonly DiagnosisRule[] = [
       return [...others].map(([version, programs]) => ({
         subject: abbreviateList(programs),
         what: `Version ${version} is in use, but the control plane runs ${mine}.`,
-        fix: `npm install -g ./weir-mesh-${mine}.tgz    # on the affected machines, then restart replicas before agents. Build the file with npm pack in a clone of the repository`,
+        fix: `npm install -g ./weir-mesh-${splitSoftwareVersion(mine).version}.tgz    # on the affected machines, then restart replicas before agents. Build the file with npm pack in a clone of the repository`,
       }));
     },
   },

@@ -3,7 +3,13 @@ import { withoutPort } from "../shared/core/host-port.ts";
 import { isThisMachine } from "../shared/core/loopback.ts";
 import type { InstanceFacts, MeshFacts } from "./facts.ts";
 import { newInstanceFix } from "./new-instance-fix.ts";
-import { abbreviateList, type DiagnosisRule, violationIf, weirCommand } from "./rule.ts";
+import {
+  abbreviateList,
+  type DiagnosisRule,
+  ifReplicaIsComplete,
+  violationIf,
+  weirCommand,
+} from "./rule.ts";
 import { cliServiceName } from "./service-name.ts";
 import { instanceIdsOf, isLeaseOverdue } from "./service-rules.ts";
 
@@ -51,13 +57,15 @@ export const REGISTRY_RULES: readonly DiagnosisRule[] = [
     severity: "info",
     title: "No service is registered",
     why: "Agents respond to every request with 503 or 404.",
-    find: (facts) =>
-      facts.services &&
-      violationIf(facts.services.length === 0 && !facts.externalServices?.length, () => ({
-        subject: "services",
-        what: "No instance has registered.",
-        fix: newInstanceFix(facts, "orders", "", "127.0.0.1:8081"),
-      })),
+    find: ifReplicaIsComplete(
+      (facts) =>
+        facts.services &&
+        violationIf(facts.services.length === 0 && !facts.externalServices?.length, () => ({
+          subject: "services",
+          what: "No instance has registered.",
+          fix: newInstanceFix(facts, "orders", "", "127.0.0.1:8081"),
+        })),
+    ),
   },
 ];
 

@@ -110,6 +110,14 @@ export function isWithoutNats({ cluster }: MeshFacts): boolean {
   return cluster?.bus?.isConnected === false;
 }
 
+/** Skips a check of missing instances at a replica that may lack some, because agents then keep the endpoints that they know. */
+export function ifReplicaIsComplete(find: DiagnosisRule["find"]): DiagnosisRule["find"] {
+  return (facts, limit) => {
+    const isCutOff = facts.cluster?.members.some(({ isSelf, isIsolated }) => isSelf && isIsolated);
+    return facts.server?.isSettled === false || isCutOff ? undefined : find(facts, limit);
+  };
+}
+
 /** Builds a `weir` command that targets the checked control plane. @param command for example `agents` */
 export function weirCommand({ target }: MeshFacts, command: string): string {
   // The flags must precede a comment, or the shell would ignore them.

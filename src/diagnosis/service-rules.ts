@@ -8,7 +8,13 @@ import { describeHealthCheck, findInstanceReport } from "../shared/core/status-r
 import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
 import { newInstanceFix } from "./new-instance-fix.ts";
 import { kubectlCommandFor } from "./pods.ts";
-import { abbreviateList, type DiagnosisRule, type RuleViolation, weirCommand } from "./rule.ts";
+import {
+  abbreviateList,
+  type DiagnosisRule,
+  ifReplicaIsComplete,
+  type RuleViolation,
+  weirCommand,
+} from "./rule.ts";
 import { cliServiceName } from "./service-name.ts";
 
 /** Whether agents may send requests to the instance, at least as a last resort. */
@@ -58,17 +64,22 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     title: "A service has no usable instance",
     why: "Requests to the service fail with 503, unless they can fail over to another region, or an instance that has only stopped sending heartbeats still runs.",
     alarm: { forMs: 30_000, isPaused: ({ server }) => server?.isSettled === false },
-    find: perServiceCheck((service, facts) => {
-      if (!isDown(service)) return [];
-      const { instances = [] } = service;
-      const list = weirCommand(facts, `endpoints ${cliServiceName(service)}`);
-      if (instances.length === 0)
-        return [
-          { what: "The service has no instance left, but clients still send requests.", fix: list },
-        ];
-      const what = `The service has ${formatCountOf(instances.length, "instance")} and none is healthy: ${abbreviateList(instanceIdsOf(instances))}.`;
-      return [explainUnhealthy(what, list, instances, facts)];
-    }),
+    find: ifReplicaIsComplete(
+      perServiceCheck((service, facts) => {
+        if (!isDown(service)) return [];
+        const { instances = [] } = service;
+        const list = weirCommand(facts, `endpoints ${cliServiceName(service)}`);
+        if (instances.length === 0)
+          return [
+            {
+              what: "The service has no instance left, but clients still send requests.",
+              fix: list,
+            },
+          ];
+        const what = `The service has ${formatCountOf(instances.length, "instance")} and none is healthy: ${abbreviateList(instanceIdsOf(instances))}.`;
+        return [explainUnhealthy(what, list, instances, facts)];
+      }),
+    ),
   },
   {
     id: "instance-unhealthy",
@@ -93,11 +104,13 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     severity: "warning",
     title: "A service has no instances left",
     why: "Requests to the service fail with 503, unless they can fail over to another region. The service stays listed for a while in case an instance returns.",
-    find: perServiceCheck((service, facts) =>
-      when(service.instanceCount === 0, () => ({
-        what: "All instances of the service have deregistered or expired.",
-        fix: newInstanceFix(facts, cliServiceName(service)),
-      })),
+    find: ifReplicaIsComplete(
+      perServiceCheck((service, facts) =>
+        when(service.instanceCount === 0, () => ({
+          what: "All instances of the service have deregistered or expired.",
+          fix: newInstanceFix(facts, cliServiceName(service)),
+        })),
+      ),
     ),
   },
   {

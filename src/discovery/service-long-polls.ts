@@ -50,7 +50,7 @@ export class ServiceLongPolls implements Follower {
     this.completed();
   }
 
-  /** Returns no agents, because drains do not wait for polling clients, which may not send any requests. */
+  /** Returns no agents, because `ServedLists` makes drains wait for polling clients. */
   agentsOf(): [] {
     return [];
   }

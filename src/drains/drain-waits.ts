@@ -86,20 +86,21 @@ export class DrainWaiter {
 
   #blockers(query: DrainQuery, agents: readonly ServiceAgent[]): Blocker[] {
     const { wait, discovery, registry, replicaId, conditions, clock } = this.#options;
-    const { service } = query;
+    const { service, instanceId } = query;
     // A peer may ask about a service that is unknown here. The lookup must not create the service.
     const view = discovery.find(service);
     const hasEnded = registry.find(query) === undefined;
     const endedSince = view && hasEnded ? this.#endedSince(query, view.version) : undefined;
     const outSince = view?.outSince(query) ?? endedSince;
     const replacement = view ? this.#replacement(query, view, agents) : NO_REPLACEMENT;
+    const isReplaced = replacement.state === "known";
     const blockers = [
       ...drainBlockers({ ...query, agents, replicaId, hasEnded, replacement, outSince }),
       ...wait.startUpBlockers(),
       ...(view === undefined || outSince === undefined
         ? []
         : conditions.flatMap(
-            (one) => one.localBlockers?.(view, outSince, replacement.state === "known") ?? [],
+            (one) => one.localBlockers?.({ view, instanceId, outSince, isReplaced }) ?? [],
           )),
     ];
     if (blockers.some((one) => isBlocking(toPendingAgent(one)))) return blockers;

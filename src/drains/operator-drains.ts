@@ -19,7 +19,12 @@ export class DrainRecorder {
     const record = findRecord(this.#registry.records, lease, this.#knowledge.canReportNotFound);
     const { service, id: instanceId, instance } = record;
     const { registrationId } = instance;
-    const operatorRevision = await this.#registry.setDraining(record, isDraining);
+    // A process that drains itself names its registration.
+    const operatorRevision = await this.#registry.setDraining(
+      record,
+      isDraining,
+      lease.registrationId === "",
+    );
     return { service: service.key, instanceId, registrationId, operatorRevision };
   }
 }

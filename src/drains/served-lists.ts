@@ -1,10 +1,17 @@
-import type { Blocker, RegistryProtocol } from "../discovery/core/drain-state/blocker.ts";
+import type { Blocker, ListProtocol } from "../discovery/core/drain-state/blocker.ts";
 import type { ServiceView } from "../discovery/core/service-view.ts";
+import type { Discovery } from "../discovery/discovery.ts";
+import type { Follower } from "../discovery/follower.ts";
+import type { ServiceKey } from "../shared/core/names.ts";
+import type { Principal } from "../shared/listener/authorizer.ts";
 import type { Clock } from "../shared/timing/clock.ts";
-import type { DrainCondition } from "./drain-condition.ts";
-
-/** Shorter than the 10 s after which Docker kills a container and the library gives up, so the application still gets its stop signal. */
-const DNS_WAIT_MS = 9_000;
+import {
+  DEFAULT_CACHE_MS,
+  ListHistory,
+  PROTOCOL_OF_READER,
+  type ReaderKind,
+} from "./core/list-readers.ts";
+import type { DrainCondition, LeavingInstance } from "./drain-condition.ts";
 
 /** A drain mentions a list for this long, because connection pools and some caches outlast it. */
 const MENTIONED_FOR_MS = 3_600_000;
@@ -12,95 +19,149 @@ const MENTIONED_FOR_MS = 3_600_000;
 /** A service counts as called through DNS for this long, so that warnings end soon after a single `dig`. */
 const RECENT_MS = 600_000;
 
-interface Lookup {
-  readonly version: number;
-  atMs: number;
+export interface ListReader {
+  readonly kind: ReaderKind;
+  readonly caller: Principal;
+  readonly userAgent?: string | undefined;
+  readonly forwardedFor?: string | undefined;
 }
 
-interface Reads {
-  /** The requests that are waiting for the next list. */
-  openCount: number;
-  endedAtMs: number;
+/** The operator's statements about the readers of lists. */
+export interface ReaderSettings {
+  readonly cacheMs: Readonly<Partial<Record<ReaderKind, number>>>;
+  /** Whether a reader sends no requests to the instances. */
+  isPassive(reader: ListReader): boolean;
 }
+
+export interface ServedListsOptions {
+  readonly clock: Clock;
+  readonly replicaId: string;
+  readonly discovery: Pick<Discovery, "version" | "find" | "follow">;
+  readonly readers?: ReaderSettings | undefined;
+  /** Returns the time since a replica last lost its record of lists, because it stopped. */
+  readonly lostAgoMs?: () => number;
+}
+
+type ByKind<Value> = Map<ReaderKind, Value>;
 
 /** Records the lists that clients have received without confirming them, so that a drain counts those clients as callers. */
-export class ServedLists implements DrainCondition {
-  readonly #clock: Clock;
-  readonly #replicaId: string;
-  /** The last DNS lookup of each recent version, oldest first. */
-  readonly #lookups = new WeakMap<ServiceView, Lookup[]>();
-  readonly #reads = new WeakMap<ServiceView, Map<RegistryProtocol, Reads>>();
-  readonly #readsOfNamespace = new Map<string, Map<RegistryProtocol, Reads>>();
+export class ServedLists implements DrainCondition, Follower {
+  readonly #options: ServedListsOptions;
+  readonly #ofService = new WeakMap<ServiceView, ByKind<ListHistory>>();
+  readonly #ofNamespace = new Map<string, ByKind<ListHistory>>();
+  /** The number of readers that are using the current list of a service or a namespace. */
+  readonly #open = new Map<string, ByKind<number>>();
 
-  constructor(clock: Clock, replicaId: string) {
-    this.#clock = clock;
-    this.#replicaId = replicaId;
-  }
-
-  /** Records a DNS answer. */
-  answered(view: ServiceView): void {
-    const atMs = this.#clock.nowMs();
-    const lookups = this.#lookups.get(view) ?? [];
-    const last = lookups.at(-1);
-    if (last?.version === view.version) last.atMs = atMs;
-    else
-      this.#lookups.set(view, [
-        ...lookups.filter((one) => atMs - one.atMs < DNS_WAIT_MS),
-        { version: view.version, atMs },
-      ]);
+  constructor(options: ServedListsOptions) {
+    this.#options = options;
+    options.discovery.follow(this);
   }
 
   /**
-   * Records a client of another registry's API that reads a service, or all services of a namespace.
-   * @returns a function to call when the client has its response
+   * Counts a reader as a user of every list from now on, until the returned function is called.
+   * @param target the key of a service, or a namespace for all of its services
    */
-  reading(protocol: RegistryProtocol, what: ServiceView | string): () => void {
-    const byProtocol =
-      (typeof what === "string" ? this.#readsOfNamespace.get(what) : this.#reads.get(what)) ??
-      new Map<RegistryProtocol, Reads>();
-    if (typeof what === "string") this.#readsOfNamespace.set(what, byProtocol);
-    else this.#reads.set(what, byProtocol);
-    const reads = byProtocol.get(protocol) ?? { openCount: 0, endedAtMs: 0 };
-    byProtocol.set(protocol, reads);
-    reads.openCount += 1;
+  reading(reader: ListReader, target: string): () => void {
+    if (this.#options.readers?.isPassive(reader)) return () => undefined;
+    const { kind } = reader;
+    const open = this.#open.get(target) ?? new Map<ReaderKind, number>();
+    this.#open.set(target, open.set(kind, (open.get(kind) ?? 0) + 1));
     return () => {
-      reads.openCount -= 1;
-      reads.endedAtMs = this.#clock.nowMs();
+      const count = (open.get(kind) ?? 0) - 1;
+      if (count > 0) open.set(kind, count);
+      else open.delete(kind);
+      if (open.size === 0) this.#open.delete(target);
+      this.#add(kind, target, this.#options.discovery.version);
     };
+  }
+
+  changed({ key, namespace }: ServiceView): boolean {
+    if (this.#open.size === 0) return false;
+    for (const target of [key, namespace])
+      for (const kind of this.#open.get(target)?.keys() ?? [])
+        this.#add(kind, target, this.#options.discovery.version - 1);
+    return false;
+  }
+
+  agentsOf(): [] {
+    return [];
   }
 
   /** Whether DNS clients use the service. */
   isRecent(view: ServiceView): boolean {
-    const last = this.#lookups.get(view)?.at(-1);
-    return last !== undefined && this.#clock.nowMs() - last.atMs < RECENT_MS;
+    const history = this.#ofService.get(view)?.get("dns");
+    return history !== undefined && this.#options.clock.nowMs() - history.lastAtMs < RECENT_MS;
   }
 
-  localBlockers(view: ServiceView, outSince: number, isReplaced: boolean): Blocker[] {
-    return [...this.#ofDns(view, outSince, isReplaced), ...this.#ofRegistries(view)];
+  localBlockers(leaving: LeavingInstance): Blocker[] {
+    const { view } = leaving;
+    const all = [
+      ...this.#blockersOf(view.key, this.#ofService.get(view), leaving),
+      ...this.#blockersOf(view.namespace, this.#ofNamespace.get(view.namespace), leaving),
+    ];
+    // One entry stands for the readers of a protocol: the one that waits longest.
+    const worst = new Map<ListProtocol, ListBlocker>();
+    for (const one of all.sort((a, b) => rankOf(a) - rankOf(b))) worst.set(one.protocol, one);
+    return [...worst.values()];
   }
 
-  #ofDns(view: ServiceView, outSince: number, isReplaced: boolean): Blocker[] {
-    const lookups = this.#lookups.get(view) ?? [];
-    const ageOf = (lookup: Lookup | undefined): number =>
-      this.#clock.nowMs() - (lookup?.atMs ?? Number.NEGATIVE_INFINITY);
-    const id = this.#replicaId;
-    const listedAgoMs = ageOf(lookups.findLast(({ version }) => version < outSince));
-    const agoMs = ageOf(lookups.at(-1));
-    // A last instance that is stopping does not wait for this cause, because that would only prolong the outage.
-    if (!isReplaced && agoMs < DNS_WAIT_MS) return [{ id, cause: "dns-without-replacement" }];
-    if (listedAgoMs < DNS_WAIT_MS)
-      return [{ id, cause: "dns-answers", agoMs: listedAgoMs, waitMs: DNS_WAIT_MS }];
-    return agoMs < MENTIONED_FOR_MS ? [{ id, cause: "dns-unverified", agoMs }] : [];
+  #blockersOf(
+    target: string,
+    histories: ByKind<ListHistory> | undefined,
+    leaving: LeavingInstance,
+  ): ListBlocker[] {
+    const { clock, replicaId: id, lostAgoMs } = this.#options;
+    const { view, instanceId, isReplaced } = leaving;
+    const outSince = view.unlistedSince(instanceId) ?? leaving.outSince;
+    const endpoint = view.get(instanceId);
+    const open = this.#open.get(target);
+    const kinds = new Set([...(histories?.keys() ?? []), ...(open?.keys() ?? [])]);
+    // The other registries' lists omit an instance that would refuse their clients.
+    if (endpoint !== undefined && !view.servesAnonymous(endpoint))
+      for (const kind of kinds) if (kind !== "dns" && kind !== "resolve") kinds.delete(kind);
+    return [...kinds].flatMap((kind): ListBlocker[] => {
+      const protocol = PROTOCOL_OF_READER[kind];
+      const history = histories?.get(kind) ?? new ListHistory();
+      const agoMs = open?.has(kind) ? 0 : clock.nowMs() - history.lastAtMs;
+      if (agoMs >= MENTIONED_FOR_MS) return [];
+      const waitMs = this.#cacheMsOf(kind);
+      // This replica's readers may have had their previous list from a replica that has stopped since.
+      const listedAgoMs = Math.min(
+        clock.nowMs() - history.lastAtMsBefore(outSince),
+        lostAgoMs?.() ?? waitMs,
+      );
+      // A reader of a whole namespace need not call this service, so it lacks nothing once the instance has left its list.
+      const isNeeded = (target === view.key ? agoMs : listedAgoMs) < waitMs;
+      // A last instance that is stopping does not wait for this cause, because that would only prolong the outage.
+      if (!isReplaced && isNeeded) return [{ id, cause: "list-without-replacement", protocol }];
+      if (listedAgoMs < waitMs)
+        return [{ id, cause: "list-cached", protocol, agoMs: listedAgoMs, waitMs }];
+      return [{ id, cause: "list-unverified", protocol, agoMs }];
+    });
   }
 
-  #ofRegistries(view: ServiceView): Blocker[] {
-    const all = [this.#reads.get(view), this.#readsOfNamespace.get(view.namespace)];
-    return all
-      .flatMap((byProtocol) => [...(byProtocol ?? [])])
-      .flatMap(([protocol, { openCount, endedAtMs }]): Blocker[] => {
-        const agoMs = openCount > 0 ? 0 : this.#clock.nowMs() - endedAtMs;
-        const blocker = { id: this.#replicaId, cause: "list-unverified", protocol, agoMs } as const;
-        return agoMs < MENTIONED_FOR_MS ? [blocker] : [];
-      });
+  #add(kind: ReaderKind, target: string, version: number): void {
+    const { discovery, clock } = this.#options;
+    const view = discovery.find(target as ServiceKey);
+    if (view === undefined && target.includes("/")) return;
+    const histories =
+      (view ? this.#ofService.get(view) : this.#ofNamespace.get(target)) ??
+      new Map<ReaderKind, ListHistory>();
+    if (view) this.#ofService.set(view, histories);
+    else this.#ofNamespace.set(target, histories);
+    const history = histories.get(kind) ?? new ListHistory();
+    histories.set(kind, history);
+    history.add(version, clock.nowMs(), this.#cacheMsOf(kind));
   }
+
+  #cacheMsOf(kind: ReaderKind): number {
+    return this.#options.readers?.cacheMs[kind] ?? DEFAULT_CACHE_MS[kind];
+  }
+}
+
+type ListBlocker = Extract<Blocker, { readonly protocol: ListProtocol }>;
+
+function rankOf(one: ListBlocker): number {
+  if (one.cause === "list-without-replacement") return Number.MAX_SAFE_INTEGER;
+  return one.cause === "list-cached" ? one.waitMs - one.agoMs : -one.agoMs;
 }

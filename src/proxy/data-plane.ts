@@ -271,6 +271,7 @@ export class DataPlane {
           seen: this.#seen,
           onConnection,
           onTap: taps?.answer,
+          save: () => this.#saver.save(),
           onSharesStatus: (isShared: boolean) => {
             this.#setLegacyStatus(!isShared);
             this.#reportStatusEarly();

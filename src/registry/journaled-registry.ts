@@ -139,9 +139,20 @@ export class JournaledRegistry {
   }
 
   /** Starts or cancels a drain, and resolves once that is on disk. @returns the revision of the decision */
-  async setDraining(record: InstanceRecord, isDraining: boolean): Promise<number> {
+  async setDraining(
+    record: InstanceRecord,
+    isDraining: boolean,
+    outlastsAgent = false,
+  ): Promise<number> {
     const { service, instance } = record;
-    const operatorRevision = this.records.setDraining(record, isDraining, this.#clock.wallMs());
+    const wallMs = Math.floor(this.#clock.wallMs());
+    const operatorRevision = this.records.setDraining(
+      record,
+      isDraining,
+      wallMs,
+      outlastsAgent ? { drainedAtMs: wallMs } : {},
+    );
+    const { drainedAtMs } = record.process.decision;
     this.publish();
     await this.#journal({
       kind: isDraining ? "drain" : "undrain",
@@ -150,6 +161,7 @@ export class JournaledRegistry {
       registrationId: instance.registrationId,
       operatorRevision,
       firstRegisteredHlc: record.firstRegisteredHlc,
+      ...(drainedAtMs !== undefined && { drainedAtMs }),
     });
     return operatorRevision;
   }

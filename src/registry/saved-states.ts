@@ -1,12 +1,8 @@
 import type { InstanceId, ServiceKey } from "../shared/core/names.ts";
 import type { ReplicaRun } from "../shared/core/origin.ts";
+import { drainDecision, NO_DRAIN_DECISION } from "./core/drain-decision.ts";
 import { isGuess } from "./core/guesses.ts";
-import {
-  FINAL_GENERATION,
-  type InstanceState,
-  NO_DRAIN_DECISION,
-  type ProcessState,
-} from "./core/instance-state.ts";
+import { FINAL_GENERATION, type InstanceState, type ProcessState } from "./core/instance-state.ts";
 import type { InstanceRecord } from "./core/record.ts";
 import type { Registry } from "./core/registry.ts";
 import type { JournalEntry, SavedTombstone, SnapshotRecord } from "./store/registry-store.ts";
@@ -16,13 +12,14 @@ export function toSnapshotRecord(
   record: InstanceRecord,
 ): SnapshotRecord {
   const { owner, revision } = record.process.attachment;
+  const { revision: operatorRevision, ...decision } = record.process.decision;
   const repeatedHlc = dates.lastRepeated(record);
   return {
     instance: record.instance,
     ...(record.defaults === undefined ? {} : { defaults: record.defaults }),
     firstRegisteredHlc: record.firstRegisteredHlc,
-    operatorRevision: record.operatorRevision,
-    isDraining: record.isDraining,
+    operatorRevision,
+    ...decision,
     ...(record.adoption > 0 && { adoption: record.adoption }),
     // Omit the revision of a guess. A restored state is no longer marked as a guess, so it needs a new revision.
     ...(!isGuess(record.process.attachment) && { written: { epoch: owner.epoch, revision } }),
@@ -40,7 +37,7 @@ export function processFromSnapshotRecord(self: ReplicaRun, saved: SnapshotRecor
     registrationId: instance.registrationId,
     firstHlc: saved.firstRegisteredHlc,
     attachment: { instance, defaults, adoption, owner, revision, isSuspect: false },
-    decision: { revision: operatorRevision, isDraining },
+    decision: drainDecision(operatorRevision, isDraining, saved),
     end: undefined,
   };
 }
@@ -50,7 +47,7 @@ export type DrainEntry = Extract<JournalEntry, { kind: "drain" | "undrain" }>;
 /** Converts a journaled drain decision to a process state. The registration itself may arrive later from a peer. */
 export function processFromDrainEntry(entry: DrainEntry, firstHlc: number): ProcessState {
   const { registrationId, operatorRevision } = entry;
-  const decision = { revision: operatorRevision, isDraining: entry.kind === "drain" };
+  const decision = drainDecision(operatorRevision, entry.kind === "drain", entry);
   return { registrationId, firstHlc, attachment: undefined, decision, end: undefined };
 }
 

@@ -91,6 +91,15 @@ export class ClusterMembers {
       .replicaId;
   }
 
+  /** The time since a peer last fell silent or began a new run. An epoch is the wall time at which its run began. */
+  get stoppedAgoMs(): number {
+    const wallMs = this.#clock.wallMs();
+    const agesMs = this.list().map((one) =>
+      isSilent(one) ? one.silentMs : wallMs + one.clockOffsetMs - one.origin.epoch,
+    );
+    return Math.min(...agesMs.filter((ageMs) => ageMs >= 0));
+  }
+
   get hearsAny(): boolean {
     return !this.membership.isIsolated && this.list().some(({ state }) => state === "alive");
   }

@@ -10,6 +10,7 @@ import * as backup from "../../src/gen/weir/v1/backup.ts";
 import * as discovery from "../../src/gen/weir/v1/discovery.ts";
 import * as gateway from "../../src/gen/weir/v1/gateway.ts";
 import * as identity from "../../src/gen/weir/v1/identity.ts";
+import * as maintenance from "../../src/gen/weir/v1/maintenance.ts";
 import * as peer from "../../src/gen/weir/v1/peer.ts";
 import * as policy from "../../src/gen/weir/v1/policy.ts";
 import * as region from "../../src/gen/weir/v1/region.ts";
@@ -44,6 +45,7 @@ const OURS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     ...admin,
     ...discovery,
     ...gateway,
+    ...maintenance,
     ...peer,
     ...policy,
     ...region,
@@ -73,6 +75,7 @@ const THEIRS = loadSync(
     "weir/v1/rights.proto",
     "weir/v1/route.proto",
     "weir/v1/gateway.proto",
+    "weir/v1/maintenance.proto",
     "weir/v1/peer.proto",
     "weir/v1/region.proto",
     "weir/v1/region_link.proto",

@@ -70,12 +70,8 @@ const PROTOCOLS: Readonly<Record<string, Ask>> = {
   async xds(plane, service) {
     return answerOfList(new XdsTestClient(plane).ask("endpoints", `default/${service}`).endpoints);
   },
-  async dns({ access, servedLists }, service) {
-    const responder = new DnsResponder(
-      access.registry,
-      new EventCounter<DnsResponseCode>([]),
-      servedLists,
-    );
+  async dns({ access }, service) {
+    const responder = new DnsResponder(access.registry, new EventCounter<DnsResponseCode>([]));
     const query = encode({ id: 1, questions: [{ name: `${service}.weir`, type: "A" }] });
     const response = responder.respond(query, CALLER.peer, "udp") as Buffer;
     const { rcode = "" } = decode(response) as { rcode?: string };

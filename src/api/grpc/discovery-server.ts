@@ -88,6 +88,7 @@ export function discoveryHandlers(
       const { namespace, service } = serviceNameFromWire(request);
       const key = serviceKey(namespace, service);
       const { view, epoch, isComplete } = registry.resolve(principal, key);
+      registry.reading({ kind: "resolve", caller: principal }, key)();
       const endpoints = view
         .endpoints()
         .filter(({ metadata }) => hasMetadata(metadata, request.metadata));

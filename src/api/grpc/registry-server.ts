@@ -93,7 +93,7 @@ export function registryHandlers(
   };
 }
 
-function drainToWire(result: DrainResult): DrainResponse {
+export function drainToWire(result: DrainResult): DrainResponse {
   const pending = result.pending.map((agent) => ({ ...agent, reason: agent.kind }));
   return DRAIN_REPORT_CODEC.write({ ...result, pending });
 }

@@ -24,6 +24,7 @@ export interface CliContext {
   readonly clock: Clock;
   readonly signals: ProcessSignals;
   readonly systemd: Systemd;
+  /** The release, followed in a build by `+` and the commit. */
   readonly version: string;
   /** The commit that this program was built from, or `unknown`. */
   readonly commit: () => Promise<string>;
@@ -48,6 +49,8 @@ export interface CliContext {
     readonly context?: string;
   }): Promise<KubernetesApi>;
   network(): Promise<LocalNetwork>;
+  /** Returns the IP addresses of a host name. */
+  readonly resolveHost: (name: string) => Promise<string[]>;
   localIdentity(): Promise<LocalIdentityStore>;
   /** Loads the configured or default identity. `connect` and `client` load it automatically. @throws MeshError */
   withIdentity(

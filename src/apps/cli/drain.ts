@@ -1,12 +1,5 @@
-import { type Command, InvalidArgumentError, Option } from "commander";
-import type { DrainBlocker, DrainReport } from "../../api/control-plane-api.ts";
+import type { Command } from "commander";
 import type { LeaseIdentifier } from "../../client/attach-source.ts";
-import { formatCountOf } from "../../shared/core/counted.ts";
-import {
-  formatDuration,
-  formatExactDuration,
-  parseDuration,
-} from "../../shared/core/duration-text.ts";
 import {
   addClientOptions,
   type ConnectionOptions,
@@ -14,27 +7,15 @@ import {
   withApi,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
+import { deadlineOption, drainJsonFields, printDrainReport, waitForDrain } from "./drain-wait.ts";
 import { EXIT } from "./exit-code.ts";
 import { printJson } from "./output.ts";
-import { type Column, formatTable } from "./table.ts";
 import type { CommandExitStatus } from "./verdict.ts";
-
-/** Matches the server's default deadline, which is twice a typical request timeout. */
-const DEFAULT_DEADLINE_MS = 30_000;
-
-/** The longest deadline that the server accepts. */
-const MAX_DEADLINE_MS = 600_000;
 
 interface DrainOptions extends ConnectionOptions {
   readonly deadline: number;
   readonly registrationId?: string;
 }
-
-const PENDING_COLUMNS: readonly Column<DrainBlocker>[] = [
-  { title: "AGENT", text: ({ agentId }) => agentId },
-  { title: "REASON", text: ({ reason }) => reason },
-  { title: "DETAIL", text: ({ detail }) => detail },
-];
 
 export function defineDrain(
   command: Command,
@@ -42,21 +23,15 @@ export function defineDrain(
   verdict: CommandExitStatus,
 ): void {
   withInstance(command)
-    .addOption(
-      new Option(
-        "--deadline <duration>",
-        "maximum time to wait for agents to confirm the drain, up to 10m; 0 returns immediately",
-      )
-        .argParser(parseDeadline)
-        .default(DEFAULT_DEADLINE_MS, formatExactDuration(DEFAULT_DEADLINE_MS)),
-    )
+    .addOption(deadlineOption())
     .action(async (service: string, instanceId: string, options: DrainOptions) => {
       const lease = leaseOf(context, options, service, instanceId);
       const report = await withApi(context, await withServer(context, options, lease), (api) =>
-        api.registry.drain({ lease, deadlineMs: options.deadline }),
+        waitForDrain(context, command, (deadlineMs) => api.registry.drain({ lease, deadlineMs })),
       );
-      if (options.output === "json") printJson(context, asJson(lease, report));
-      else printReport(context, report, options.deadline);
+      if (options.output === "json")
+        printJson(context, { ...instanceJsonFields(lease), ...drainJsonFields(report) });
+      else printDrainReport(context, report, options.deadline, "instance");
       if (report.outcome === "deadline") verdict.exitCode = EXIT.timeout;
     });
 }
@@ -130,42 +105,4 @@ function leaseOf(
 
 function instanceJsonFields({ namespace, service, instanceId }: LeaseIdentifier): object {
   return { namespace, service, instance: instanceId };
-}
-
-function asJson(lease: LeaseIdentifier, report: DrainReport): object {
-  return {
-    ...instanceJsonFields(lease),
-    outcome: report.outcome === "safe" ? "SAFE" : "DEADLINE",
-    waitedMs: Math.round(report.waitedMs),
-    agentCount: report.agentCount,
-    pending: report.pending.map(({ agentId, reason, detail }) => ({
-      agent: agentId,
-      reason,
-      detail,
-    })),
-  };
-}
-
-function printReport({ terminal }: CliContext, report: DrainReport, deadlineMs: number): void {
-  const waited = formatDuration(report.waitedMs);
-  if (report.outcome === "safe") {
-    terminal.out(
-      `SAFE after ${waited}: ${formatCountOf(report.agentCount, "agent")} stopped using the instance\n`,
-    );
-    for (const { agentId, detail } of report.pending)
-      terminal.say(`not verified at ${agentId}: ${detail}`);
-    return;
-  }
-  terminal.out(`DEADLINE after ${waited}\n`);
-  terminal.out(formatTable(PENDING_COLUMNS, report.pending, terminal.hasColours));
-  const again = deadlineMs === 0 ? "with a --deadline" : "again";
-  terminal.say(`the instance is still draining; run the command ${again} to keep waiting`);
-}
-
-export function parseDeadline(text: string): number {
-  const ms = parseDuration(text);
-  if (ms === undefined || ms > MAX_DEADLINE_MS) {
-    throw new InvalidArgumentError("Write a duration of at most 10m with its unit, like 30s.");
-  }
-  return ms;
 }

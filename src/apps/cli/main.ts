@@ -8,11 +8,13 @@ import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
 import type { ControlPlaneAccessSettings } from "../../client/control-plane-access.ts";
 import { errorMessage, MeshError } from "../../shared/core/mesh-error.ts";
 import { STOP_SIGNALS } from "../../shared/core/signals.ts";
+import { softwareVersionOf } from "../../shared/core/software-version.ts";
 import { NO_IDENTITY } from "../../shared/core/trust.ts";
 import { waitForStopSignal } from "../../shared/process/stop-signals.ts";
 import { logsToJournal, withJournalPriority } from "../../shared/process/systemd-journal.ts";
 import { hasTerminal, isInForeground, isTerminalGone } from "../../shared/process/terminal.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
+import { buildCommit, storedCommit } from "./build-commit.ts";
 import type { MethodCaller } from "./call/method-caller.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
@@ -158,8 +160,8 @@ const context: CliContext = {
   // Shells set HOSTNAME, but usually do not export it.
   env: { HOSTNAME: hostname(), ...originalEnvironment(process.env) },
   clock: systemClock,
-  version: readVersion(),
-  commit: async () => (await import("./build-commit.ts")).buildCommit(),
+  version: softwareVersionOf(readVersion(), storedCommit()),
+  commit: async () => buildCommit(),
   newId: () => crypto.randomUUID(),
   terminal: {
     hasColours: hasColours(),
@@ -189,6 +191,10 @@ const context: CliContext = {
       { ...choice, env: process.env },
       { clock: systemClock, random: Math.random, log: await log() },
     ),
+  resolveHost: async (name) => {
+    const { lookup } = await import("node:dns/promises");
+    return (await lookup(name, { all: true })).map(({ address }) => address);
+  },
   network: async () => (await import("../../shared/network/local-network.ts")).systemNetwork,
   async testAlarms(path, cluster) {
     const file = { path, text: await readText(path) };

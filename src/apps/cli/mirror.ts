@@ -11,7 +11,7 @@ import {
   parseServiceArgument,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
-import { parseDeadline } from "./drain.ts";
+import { parseDeadline } from "./drain-wait.ts";
 import { UsageError } from "./exit-code.ts";
 import { addLogFlags } from "./programs/program-flags.ts";
 import { type ProgramLoader, runProgram } from "./programs/programs.ts";

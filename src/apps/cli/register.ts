@@ -27,7 +27,7 @@ import {
   withApi,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
-import { parseDeadline } from "./drain.ts";
+import { parseDeadline } from "./drain-wait.ts";
 import { collectPair } from "./filters.ts";
 import { printJson } from "./output.ts";
 import {

@@ -141,6 +141,11 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly CliCommand[]>> = {
       load: async () => (await import("./drain.ts")).defineUndrain,
     },
     {
+      name: "maintenance",
+      description: "take a machine or an instance out of service until you end the maintenance",
+      load: async () => (await import("./maintenance.ts")).defineMaintenance,
+    },
+    {
       name: "evict",
       description:
         "remove an instance immediately, and prevent its registration from being renewed",

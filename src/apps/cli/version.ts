@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import { splitSoftwareVersion } from "../../shared/core/software-version.ts";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
 
@@ -10,7 +11,8 @@ export function defineVersion(command: Command, context: CliContext): void {
         .default("table"),
     )
     .action(async ({ output }: { readonly output: string }) => {
-      const { version, terminal } = context;
+      const { terminal } = context;
+      const { version } = splitSoftwareVersion(context.version);
       const commit = await context.commit();
       if (output === "json") printJson(context, { version, commit, node: process.version });
       else terminal.out(`weir ${version} (Node ${process.version}) commit ${commit}\n`);

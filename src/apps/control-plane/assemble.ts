@@ -13,6 +13,7 @@ import { ClusterWait } from "../../drains/cluster-wait.ts";
 import { DeliveryWaiter } from "../../drains/delivery-waits.ts";
 import { DrainWaiter } from "../../drains/drain-waits.ts";
 import { DrainRecorder } from "../../drains/operator-drains.ts";
+import { type ReaderSettings, ServedLists } from "../../drains/served-lists.ts";
 import { AttachSessions } from "../../registry/attach-sessions.ts";
 import { type PeerContact, STANDALONE_CONTACT } from "../../registry/contact.ts";
 import type { PeerReachability } from "../../registry/core/registry-options.ts";
@@ -99,6 +100,7 @@ export interface ControlPlaneOptions {
   readonly trust?: () => ClusterTrust | undefined;
   /** The names of the `reader` identities that have the role `controller`. */
   readonly controllers?: readonly string[];
+  readonly readers?: ReaderSettings;
   /** An additional check that can deny calls that the rights allow. */
   readonly authorizer?: Authorizer;
   /** Called when a newer process uses this replica's id. Clients have been disconnected; the process should exit. */
@@ -196,10 +198,15 @@ export function assembleReplica(
   const wait = new ClusterWait({ clock, discovery, replicaId, settlesAtMs, peers });
   const waits = { wait, clock, discovery, registry: records, replicaId, delivery };
   const mirrors = new MirrorRecords({ resources, delivery, clock, log });
+  const ranUntilMs =
+    loaded.header === undefined && cluster === undefined ? Number.NEGATIVE_INFINITY : clock.nowMs();
+  const lostAgoMs = (): number =>
+    Math.min(clock.nowMs() - ranUntilMs, cluster?.members.stoppedAgoMs ?? Number.POSITIVE_INFINITY);
+  const servedLists = new ServedLists({ ...options, discovery, lostAgoMs });
   const drains = new DrainWaiter({
     ...waits,
     standIns: features.standIns,
-    conditions: [mirrors, features.servedLists],
+    conditions: [mirrors, servedLists],
     allowedEndpoints: (view) => transportRulesOf(view.resources, options.trust?.()?.mode).isAllowed,
   });
   const operations = { registry, sessions, discovery, renewals, operatorDrains, drains };
@@ -216,6 +223,7 @@ export function assembleReplica(
     traffic,
     limits,
     mirrors,
+    servedLists,
     watches,
     resources,
     delivery,

@@ -32,6 +32,7 @@ import { hostOf, joinHostPort, splitHostPort } from "../../shared/core/host-port
 import { isLoopback } from "../../shared/core/loopback.ts";
 import { hostPartOfId } from "../../shared/core/names.ts";
 import { DEFAULT_STATE_DIR } from "../../shared/core/trust.ts";
+import { readerShape } from "./compat/reader-settings.ts";
 import { advertiseProblem, natsAddressProblem } from "./identity/core/nats-members.ts";
 import { kubernetesShape, kubernetesViolations } from "./identity/settings.ts";
 import { natsShape, natsViolations } from "./nats-fields.ts";
@@ -99,6 +100,7 @@ export const schema = z.object({
     wordsField.pipe(z.array(z.string().toLowerCase())).default([]),
     "<names> public DNS names that the Consul, Eureka and Nacos HTTP listeners accept in the Host header",
   ),
+  ...readerShape,
   alarms: setting(
     filePathField.optional(),
     "<file> YAML file that configures alarm notifications about faults in the mesh",

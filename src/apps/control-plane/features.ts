@@ -10,6 +10,7 @@ import { externalServices } from "./external-services/feature.ts";
 import { gateways } from "./gateways/feature.ts";
 import { identity } from "./identity/feature.ts";
 import { limits } from "./limits/feature.ts";
+import { maintenance } from "./maintenance/feature.ts";
 import { mirrors } from "./mirrors/feature.ts";
 import { ownNats } from "./own-nats/feature.ts";
 import { policies } from "./policies/feature.ts";
@@ -78,6 +79,7 @@ const FEATURES = {
   regions,
   regionTrust,
   mirrors,
+  maintenance,
   xds,
   backups,
   gateways,

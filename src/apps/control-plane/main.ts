@@ -33,6 +33,7 @@ import { adminPostRoutes } from "./admin/admin-changes.ts";
 import { adminPages, createProbeRoutes } from "./admin/admin-pages.ts";
 import { NodeServerHost } from "./admin/node-server-host.ts";
 import type { ControlPlaneOptions } from "./assemble.ts";
+import { readerSettingsOf } from "./compat/reader-settings.ts";
 import { type ServerConfig, schema } from "./config.ts";
 import { dashboardFiles } from "./dashboard-files.ts";
 import { runStep, type StartContext, type StartedFeatures } from "./features.ts";
@@ -178,6 +179,7 @@ function startPlane(
     resolver: systemNameResolver,
     settleAfterMs: settleAfter,
     retentionMs: config.retention,
+    readers: readerSettingsOf(config),
     fenced,
     peers: () => (address === "" ? [] : [{ replicaId, address }]),
     ...(cluster && {

@@ -4,6 +4,7 @@ import {
 } from "../../discovery/core/settling.ts";
 import type { Discovery } from "../../discovery/discovery.ts";
 import type { WatchSessions } from "../../discovery/watch/watch-sessions.ts";
+import type { ServedLists } from "../../drains/served-lists.ts";
 import type { PeerContact } from "../../registry/contact.ts";
 import { SelfPreservation } from "../../registry/core/self-preservation.ts";
 import type { JournaledRegistry } from "../../registry/journaled-registry.ts";
@@ -52,6 +53,7 @@ export interface ControlPlane extends StepResults<"assemble"> {
   readonly admin: AdminViews;
   readonly resources: Resources;
   readonly traffic: MeshTraffic;
+  readonly servedLists: ServedLists;
   readonly statusReports: StatusReports;
   readonly drops: ReplicaDropCounter;
   readonly rights: Rights;

@@ -4,7 +4,7 @@ import type { RegistrationStatus, RegistrationView } from "../../client/local-re
 import type { DataPlane } from "../../proxy/data-plane.ts";
 
 /** How long `close` waits for agents to stop sending requests to the instance. */
-const DRAIN_BUDGET_MS = 10_000;
+export const DRAIN_BUDGET_MS = 10_000;
 
 /** An instance that this program has registered. Its lease is renewed until `close`. */
 export class Registration {

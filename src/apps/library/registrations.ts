@@ -1,6 +1,7 @@
 import type { DrainReport } from "../../api/control-plane-api.ts";
 import { drainForRestart } from "../../client/drain-for-restart.ts";
 import type { DrainDependencies } from "../../client/drain-instance.ts";
+import { CONTAINER_LIST_WAIT_MS } from "../../client/drain-instance.ts";
 import type { LocalInstance } from "../../client/local-instance.ts";
 import type { RegistrationView } from "../../client/local-registration.ts";
 import type { DataPlane } from "../../proxy/data-plane.ts";
@@ -8,7 +9,7 @@ import type { Port } from "../../shared/core/instance.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { pause } from "../../shared/timing/pause.ts";
 import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
-import { Registration } from "./registration.ts";
+import { DRAIN_BUDGET_MS, Registration } from "./registration.ts";
 import type { ServedInstance } from "./served-instance.ts";
 import type { PortRequestCounters } from "./served-ports.ts";
 import { abortable } from "./waiting.ts";
@@ -170,7 +171,16 @@ export class OwnRegistrations {
   }
 
   #drain(local: LocalInstance, budgetMs: number): Promise<DrainReport | undefined> {
-    return drainForRestart(this.#plane, local, this.#deps, budgetMs, local.restartHoldMs ?? 0);
+    // The default budget is Docker's whole grace period, and the program still has to close its server.
+    const listsUntilMs =
+      budgetMs <= DRAIN_BUDGET_MS ? this.#deps.clock.nowMs() + CONTAINER_LIST_WAIT_MS : undefined;
+    return drainForRestart(
+      this.#plane,
+      local,
+      { ...this.#deps, listsUntilMs },
+      budgetMs,
+      local.restartHoldMs ?? 0,
+    );
   }
 
   /** Cancels the registration timeout, which must not outlive the response or the mesh. */

@@ -9,6 +9,8 @@ import {
 } from "../../client/copied-instances.ts";
 import { type DesiredEntries, OneWayMirror } from "../../client/core/one-way.ts";
 import { MirrorRunner } from "../../client/mirror-runner.ts";
+import { whyAnonymousIsRefused } from "../../identity/core/anonymous-access.ts";
+import { enforcesAccess } from "../../shared/core/agent-labels.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { Instance } from "../../shared/core/instance.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
@@ -17,7 +19,6 @@ import type { DeliveredResource } from "../../shared/core/resource.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { ClientCacheWait } from "./client-cache-wait.ts";
-import { enforcesAccess, whyAnonymousIsRefused } from "./core/anonymous-access.ts";
 import { DrainHolds, UNKNOWN_LISTING } from "./core/drain-holds.ts";
 import { FolderListing } from "./core/folder-listing.ts";
 import { chooseFormat, type FormatChoice } from "./core/format-choice.ts";

@@ -148,11 +148,18 @@ function attachSession(stream: StreamClient<AttachRequest>): AttachSession {
   };
 }
 
-function registrationToWire({ instance, defaults, leaseToken, unansweredMs }: Registration) {
+function registrationToWire({
+  instance,
+  defaults,
+  leaseToken,
+  unansweredMs,
+  processAgeMs,
+}: Registration) {
   return {
     instance: instanceToWire(instance),
     serviceDefaults: defaults && defaultsToWire(defaults),
     leaseToken: Buffer.from(leaseToken),
     unansweredMs: unansweredMs && Math.min(Math.ceil(unansweredMs), MAX_UINT32),
+    processAgeMs,
   };
 }

@@ -1,3 +1,4 @@
+import { enforcesAccess } from "../../shared/core/agent-labels.ts";
 import { digestsEqual, type EndpointSetDigest } from "../../shared/core/digest.ts";
 import { canTakeOver, type Endpoint, type EndpointRemoval } from "../../shared/core/endpoint.ts";
 import { IdMap } from "../../shared/core/id-map.ts";
@@ -51,10 +52,14 @@ export class ServiceView {
   resourcesPosition: ResourcesRevision | undefined;
   /** True from the first registration until the service is forgotten. */
   exists = false;
+  /** Whether the instances that enforce access rules reject every caller without an identity. */
+  refusesAnonymous = false;
   readonly #endpoints = new IdMap<Endpoint>();
   readonly #removals = new Map<InstanceId, Versioned<EndpointRemoval>>();
   /** For each draining instance, the version in which its drain was first published. Usually small. */
   readonly #drains = new Map<InstanceId, number>();
+  /** For each draining instance, the version since which it has been draining here without interruption. */
+  readonly #unlisted = new Map<InstanceId, number>();
   /** The change log, oldest first. Ids and versions are parallel arrays, because every instance has an entry. */
   readonly #changedIds: InstanceId[] = [];
   readonly #changedAt: number[] = [];
@@ -120,6 +125,11 @@ export class ServiceView {
     return removal?.item.registrationId === registrationId ? removal.version : undefined;
   }
 
+  /** Returns the first version of the lists that have shown an instance as draining ever since. */
+  unlistedSince(id: InstanceId): number | undefined {
+    return this.#unlisted.get(id);
+  }
+
   drainedNow(): Endpoint[] {
     const drained: Endpoint[] = [];
     if (this.#drains.size === 0) return drained;
@@ -169,7 +179,7 @@ export class ServiceView {
   remove(removal: EndpointRemoval, version: number): void {
     this.#leaveFor(version);
     const former = this.#endpoints.get(removal.id);
-    if (this.#drains.size > 0) this.#drains.delete(removal.id);
+    this.#forgetDrain(removal.id);
     if (former !== undefined) {
       this.#addHash(-former.hash);
       this.#endpoints.delete(removal.id);
@@ -180,6 +190,11 @@ export class ServiceView {
 
   get(id: InstanceId): Endpoint | undefined {
     return this.#endpoints.get(id);
+  }
+
+  /** Whether a client of another registry, which has no identity, can call the endpoint. */
+  servesAnonymous(endpoint: Endpoint): boolean {
+    return !this.refusesAnonymous || !enforcesAccess(endpoint);
   }
 
   lists({ id, registrationId }: Endpoint): boolean {
@@ -320,7 +335,7 @@ export class ServiceView {
   #noteDrain(endpoint: Endpoint, former: Endpoint | undefined, version: number): void {
     const { id, state, registrationId, operatorRevision } = endpoint;
     if (state !== "draining") {
-      if (this.#drains.size > 0) this.#drains.delete(id);
+      this.#forgetDrain(id);
       return;
     }
     const isKnown =
@@ -330,6 +345,11 @@ export class ServiceView {
     // A higher revision means a new drain: the instance served requests in between, although this replica missed the
     // undrain.
     if (!isKnown) this.#drains.set(id, version);
+    if (former?.state !== "draining") this.#unlisted.set(id, version);
+  }
+
+  #forgetDrain(id: InstanceId): void {
+    if (this.#drains.size > 0 && this.#drains.delete(id)) this.#unlisted.delete(id);
   }
 
   /** Saves the current version's digest to the history before a new version begins. */

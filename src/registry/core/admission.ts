@@ -32,6 +32,8 @@ export interface RegisterInput {
   readonly firstRegisteredHlc?: number;
   /** How long ago the client first sent this registration without getting an answer. A replica may have accepted it. */
   readonly unansweredMs?: number;
+  /** The time since the application's process started, if the client is another process. */
+  readonly processAgeMs?: number;
   /** See `Attachment.isProvisional`. */
   readonly isProvisional?: boolean;
 }

@@ -2,6 +2,7 @@ import type { RemovalReason } from "../../shared/core/endpoint.ts";
 import type { Instance, ServiceDefaults } from "../../shared/core/instance.ts";
 import type { RegistrationId } from "../../shared/core/names.ts";
 import type { ReplicaRun } from "../../shared/core/origin.ts";
+import { compareDecisions, type DrainDecision } from "./drain-decision.ts";
 
 /** A client's lease at one replica. Only that replica writes it; each write increments `revision`. */
 export interface Attachment {
@@ -16,12 +17,6 @@ export interface Attachment {
   readonly isSuspect: boolean;
   /** Whether the owner renews the lease on behalf of a client that may use another replica, as with Consul services. */
   readonly isProvisional?: boolean | undefined;
-}
-
-/** The latest operator decision to drain or undrain a process. Any replica may write it. */
-export interface DrainDecision {
-  readonly revision: number;
-  readonly isDraining: boolean;
 }
 
 /** Marks a process's attachments as ended, up to a given generation and takeover count (`adoption`). */
@@ -52,8 +47,6 @@ export type ServedProcess = ProcessState & { readonly attachment: Attachment };
 
 /** The replicated state of one instance id: its processes, newest first. */
 export type InstanceState = readonly ProcessState[];
-
-export const NO_DRAIN_DECISION: DrainDecision = { revision: 0, isDraining: false };
 
 /** Returns the process that agents use: the newest process, unless it has ended. Older processes are superseded. */
 export function servedProcessOf(state: InstanceState): ServedProcess | undefined {
@@ -137,11 +130,6 @@ function compareAttachments(a: Attachment | undefined, b: Attachment | undefined
     a.owner.epoch - b.owner.epoch ||
     a.revision - b.revision
   );
-}
-
-/** On a tie the drain wins, which is the safe choice. */
-function compareDecisions(a: DrainDecision, b: DrainDecision): number {
-  return a.revision - b.revision || Number(a.isDraining) - Number(b.isDraining);
 }
 
 function compareEnds(a: ProcessEnd | undefined, b: ProcessEnd | undefined): number {

@@ -1,5 +1,5 @@
 import type { RemovalReason } from "../../shared/core/endpoint.ts";
-import type { Health } from "../../shared/core/instance.ts";
+import type { Health, Instance } from "../../shared/core/instance.ts";
 import { invariant } from "../../shared/core/invariant.ts";
 import {
   type InstanceId,
@@ -18,6 +18,13 @@ import {
   type RegistryLimits,
   withRegistryFields,
 } from "./admission.ts";
+import {
+  type DecisionOrigin,
+  type DrainDecision,
+  inheritedDecision,
+  NO_DRAIN_DECISION,
+  nextDecision,
+} from "./drain-decision.ts";
 import { findGuess, reclaimFromGuess, wasResentAfterEnd } from "./guesses.ts";
 import { HybridClock } from "./hlc.ts";
 import {
@@ -25,7 +32,6 @@ import {
   FINAL_GENERATION,
   type InstanceState,
   joinStates,
-  NO_DRAIN_DECISION,
   type ProcessEnd,
   type ProcessState,
   type ServedProcess,
@@ -81,6 +87,8 @@ export class Registry {
   /** Orders processes that claim the same instance id. */
   readonly hlc = new HybridClock();
   readonly dates: RegistrationTimes;
+  /** Returns the revision of the maintenance records if they cover an instance, which then registers as draining. */
+  maintenanceOf: (service: ServiceKey, instance: Instance) => number | undefined = () => undefined;
   #self: ReplicaRun;
   readonly #limits: RegistryLimits;
   readonly #memoryRefusal: RegistryOptions["memoryRefusal"];
@@ -163,7 +171,7 @@ export class Registry {
         registrationId,
         firstHlc: known?.firstHlc ?? this.dates.firstOf(returnsAtHlc, believed, time, state[0]),
         attachment: attachmentOf(attached, input, this.#self, known?.attachment),
-        decision: known?.decision ?? NO_DRAIN_DECISION,
+        decision: this.#decisionFor(key, input, known, state, time),
         end: known?.end,
       };
       this.#write(key, attached.id, joinStates(state, [process]), group);
@@ -254,12 +262,19 @@ export class Registry {
   }
 
   /** Drains or undrains an instance, whichever replica owns it. @returns the operator revision */
-  setDraining(record: InstanceRecord, isDraining: boolean, wallMs = 0): number {
-    const dated = this.dates.leastRevision(wallMs);
-    if (record.isDraining === isDraining && record.operatorRevision >= dated)
-      return record.operatorRevision;
-    const decision = { revision: Math.max(record.operatorRevision + 1, dated), isDraining };
-    this.#write(record.service.key, record.id, [{ ...record.process, decision }, ...record.former]);
+  setDraining(
+    record: InstanceRecord,
+    isDraining: boolean,
+    wallMs = 0,
+    origin: DecisionOrigin = {},
+  ): number {
+    const former = record.process.decision;
+    const decision = nextDecision(former, isDraining, origin, this.dates.leastRevision(wallMs));
+    if (decision !== former)
+      this.#write(record.service.key, record.id, [
+        { ...record.process, decision },
+        ...record.former,
+      ]);
     return record.operatorRevision;
   }
 
@@ -361,6 +376,21 @@ export class Registry {
     this.tombstones.forgetOld(time);
     for (const { key } of this.#table.directory.forgetOld(time.nowMs, this.retentionMs))
       this.#listener.forgotten?.(key);
+  }
+
+  #decisionFor(
+    key: ServiceKey,
+    { instance, processAgeMs }: RegisterInput,
+    known: ProcessState | undefined,
+    [previous]: InstanceState,
+    time: RegistryTime,
+  ): DrainDecision {
+    const startedAtMs = processAgeMs === undefined ? undefined : time.wallMs - processAgeMs;
+    const decision = known?.decision ?? inheritedDecision(previous?.decision, startedAtMs);
+    const maintenanceRevision = decision.isDraining ? undefined : this.maintenanceOf(key, instance);
+    return maintenanceRevision === undefined
+      ? decision
+      : nextDecision(decision, true, { maintenanceRevision }, 0);
   }
 
   /** Applies a merged state. This replica's direct contact with the client overrides other replicas' guesses. */

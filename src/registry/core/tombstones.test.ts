@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
+import { NO_DRAIN_DECISION } from "./drain-decision.ts";
 import { hlcAt } from "./hlc.ts";
-import { FINAL_GENERATION, type InstanceState, NO_DRAIN_DECISION } from "./instance-state.ts";
+import { FINAL_GENERATION, type InstanceState } from "./instance-state.ts";
 import { DEFAULT_RETENTION_MS } from "./retention.ts";
 import { TableDigest } from "./table-digest.ts";
 import {

@@ -13,8 +13,8 @@ import type { SavedTombstone, SnapshotHeader, SnapshotRecord } from "./registry-
  * - 'f': one tombstone as JSON.
  * - 'r': one instance. Varints: hlc, operator revision, draining. Length-prefixed protobufs: weir.v1.ServiceDefaults
  *   (empty without defaults), weir.v1.Instance. Trailing fields, which may be missing: the number of takeovers, whether
- *   it is unowned, its state's epoch and revision (0 for none), its native registration (length-prefixed), and the time
- *   when that registration was last sent.
+ *   it is unowned, its state's epoch and revision (0 for none), its native registration (length-prefixed), the time
+ *   when that registration was last sent, and the two fields of `DecisionOrigin`. An empty value or 0 stands for a missing field.
  * - 'e': the number of preceding entries, as JSON. Always the last entry.
  */
 const HEADER = 0x68;
@@ -65,10 +65,14 @@ export function encodeRecord(record: SnapshotRecord): Uint8Array {
     .bytes(encodeInstance(instance));
   writer.uint64(adoption).bool(isUnowned);
   const { native } = instance;
-  if ((written ?? native) !== undefined)
+  const { drainedAtMs = 0, maintenanceRevision = 0 } = record;
+  const hasOrigin = drainedAtMs + maintenanceRevision > 0;
+  const hasNative = hasOrigin || native !== undefined;
+  if (hasNative || written !== undefined)
     writer.uint64(written?.epoch ?? 0).uint64(written?.revision ?? 0);
-  if (native !== undefined) writer.string(native);
-  if (native !== undefined && repeatedHlc !== undefined) writer.uint64(repeatedHlc);
+  if (hasNative) writer.string(native ?? "");
+  if (hasNative && (hasOrigin || repeatedHlc !== undefined)) writer.uint64(repeatedHlc ?? 0);
+  if (hasOrigin) writer.uint64(drainedAtMs).uint64(maintenanceRevision);
   return writer.finish();
 }
 
@@ -114,13 +118,18 @@ export function decodeRecord(entry: Uint8Array): SnapshotRecord {
     epoch: Number(reader.uint64()),
     revision: Number(reader.uint64()),
   };
+  const native = reader.pos < reader.len ? reader.string() : "";
+  const next = (): number => (reader.pos < reader.len ? Number(reader.uint64()) : 0);
+  const [repeatedHlc, drainedAtMs, maintenanceRevision] = [next(), next(), next()];
   return {
     ...record,
     ...(defaults !== undefined && { defaults }),
     ...(adoption > 0 && { adoption }),
     ...(isUnowned && { isUnowned }),
     ...(written && written.epoch > 0 && { written }),
-    ...(reader.pos < reader.len && { instance: { ...instance, native: reader.string() } }),
-    ...(reader.pos < reader.len && { repeatedHlc: Number(reader.uint64()) }),
+    ...(native !== "" && { instance: { ...instance, native } }),
+    ...(repeatedHlc > 0 && { repeatedHlc }),
+    ...(drainedAtMs > 0 && { drainedAtMs }),
+    ...(maintenanceRevision > 0 && { maintenanceRevision }),
   };
 }

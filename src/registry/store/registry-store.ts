@@ -1,10 +1,10 @@
 import type { RemovalReason } from "../../shared/core/endpoint.ts";
 import type { Instance, ServiceDefaults } from "../../shared/core/instance.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/names.ts";
-import type { DrainDecision } from "../core/instance-state.ts";
+import type { DecisionOrigin, DrainDecision } from "../core/drain-decision.ts";
 
 /** An instance in a snapshot: the client's registration and the operator's drain decision. */
-export interface SnapshotRecord {
+export interface SnapshotRecord extends DecisionOrigin {
   readonly instance: Instance;
   readonly defaults?: ServiceDefaults;
   readonly firstRegisteredHlc: number;
@@ -82,6 +82,7 @@ export type JournalEntry =
       readonly registrationId: RegistrationId;
       readonly operatorRevision: number;
       readonly firstRegisteredHlc?: number;
+      readonly drainedAtMs?: number;
     };
 
 /** The saved state that a replica starts from: the snapshot, and the changes since. */

@@ -54,8 +54,13 @@ export function registrationFromWire(message: Registration, prefix: string): Reg
   const instance = instanceFromWire(message.instance, `${prefix}instance`);
   const defaults = defaultsFromWire(message.serviceDefaults, `${prefix}service_defaults`);
   if (message.leaseToken.length === 0) {
-    const { unansweredMs = 0 } = message;
-    return unansweredMs > 0 ? { instance, defaults, unansweredMs } : { instance, defaults };
+    const { unansweredMs = 0, processAgeMs = -1 } = message;
+    return {
+      instance,
+      defaults,
+      ...(unansweredMs > 0 && { unansweredMs }),
+      ...(processAgeMs >= 0 && { processAgeMs }),
+    };
   }
   const token = decodeLeaseToken(message.leaseToken);
   // Ignore a token that was issued to another process.

@@ -152,13 +152,14 @@ function pendingFromWire(message: PendingReply): PendingAgentsAnswer {
   return { pending: message.pending.map(entryFromWire), moreCount, agentCount, backAgentIds };
 }
 
-function entryToWire({ agentId, kind, detail }: PendingAgent): PendingEntry {
-  return { agentId, reason: pendingReasonToWire(kind), detail };
+function entryToWire({ agentId, kind, detail, remainingMs }: PendingAgent): PendingEntry {
+  return { agentId, reason: pendingReasonToWire(kind), detail, remainingMs };
 }
 
 /** Decodes a pending agent. An unknown reason counts as "not-acknowledged", so that the drain keeps waiting. */
-function entryFromWire({ agentId, reason, detail }: PendingEntry): PendingAgent {
-  return { agentId, kind: pendingReasonFromWire(reason) ?? "not-acknowledged", detail };
+function entryFromWire({ agentId, reason, detail, remainingMs }: PendingEntry): PendingAgent {
+  const kind = pendingReasonFromWire(reason) ?? "not-acknowledged";
+  return { agentId, kind, detail, ...(remainingMs !== undefined && { remainingMs }) };
 }
 
 function leaseToWire(lease: LeaseKey): LeaseName {

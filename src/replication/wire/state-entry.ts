@@ -5,6 +5,7 @@ import type {
   Origin as OriginMessage,
   ProcessState as ProcessMessage,
 } from "../../gen/weir/replication/v1/replication.ts";
+import { drainDecision } from "../../registry/core/drain-decision.ts";
 import {
   type Attachment,
   FINAL_GENERATION,
@@ -83,6 +84,9 @@ function processToWire(process: ProcessState): ProcessMessage {
     attachment: attachment && attachmentToWire(attachment),
     operatorRevision: BigInt(decision.revision),
     draining: decision.isDraining,
+    drainedAtMs: decision.drainedAtMs === undefined ? undefined : BigInt(decision.drainedAtMs),
+    maintenanceRevision:
+      decision.maintenanceRevision === undefined ? undefined : BigInt(decision.maintenanceRevision),
     end: end && endToWire(end),
   };
 }
@@ -95,7 +99,17 @@ function processFromWire(message: ProcessMessage): ProcessState {
     registrationId: registrationId as RegistrationId,
     firstHlc: safeIntegerFromWire(message.firstRegisteredHlc, "first_registered_hlc"),
     attachment: attachment && attachmentFromWire(attachment),
-    decision: { revision: safeIntegerFromWire(operatorRevision, "operator_revision"), isDraining },
+    decision: drainDecision(
+      safeIntegerFromWire(operatorRevision, "operator_revision"),
+      isDraining,
+      {
+        drainedAtMs: safeIntegerFromWire(message.drainedAtMs ?? 0n, "drained_at_ms"),
+        maintenanceRevision: safeIntegerFromWire(
+          message.maintenanceRevision ?? 0n,
+          "maintenance_revision",
+        ),
+      },
+    ),
     end: end && endFromWire(end),
   };
 }

@@ -46,3 +46,7 @@ export function isBehindAgent(instance: { readonly metadata: Metadata }): boolea
 export function isAccessUnconfirmed(instance: { readonly metadata: Metadata }): boolean {
   return speaksMeshTls(instance) && instance.metadata.get(ACCESS_LABEL) !== ACCESS_ENFORCED;
 }
+
+export function enforcesAccess({ metadata }: { readonly metadata: Metadata }): boolean {
+  return metadata.get(ACCESS_LABEL) === ACCESS_ENFORCED;
+}

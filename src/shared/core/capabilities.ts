@@ -27,6 +27,7 @@ export const REPLICA_FEATURES = {
   regions: "a Region, and a Policy with `minInstances`",
   "xds-namespaces": "the namespace in a gRPC client's xDS bootstrap file",
   "external-services": "an ExternalService",
+  maintenance: "maintenance that outlasts a registration",
   "narrow-repair": "repairs that send only the instances that differ",
 } as const;
 

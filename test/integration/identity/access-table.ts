@@ -71,6 +71,15 @@ export const GRPC_METHOD_RIGHTS: Record<
   "weir.v1.RegionService/ListRegions": { verb: "inspect", request: {} },
   "weir.v1.RegionService/ListImports": { verb: "list", request: {} },
   "weir.v1.TapService/Tap": { verb: "tap", request: { service: "orders", tap_id: "t" } },
+  "weir.v1.MaintenanceService/StartMaintenance": {
+    verb: "drain",
+    request: { target: { service: "orders", instance_id: "missing" } },
+  },
+  "weir.v1.MaintenanceService/EndMaintenance": {
+    verb: "drain",
+    request: { target: { service: "orders", instance_id: "missing" } },
+  },
+  "weir.v1.MaintenanceService/ListMaintenance": { verb: "list", request: {} },
   "weir.v1.WeightService/SetWeight": { verb: "policy", request: { service: "orders" } },
   "weir.v1.PolicyService/ApplyPolicy": { verb: "policy", request: { policy } },
   "weir.v1.PolicyService/GetPolicy": { verb: "list", request: { service: "orders" } },

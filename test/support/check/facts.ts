@@ -42,6 +42,7 @@ export function healthyFacts(): CheckFacts {
     },
     agents: [anAgent()],
     regions: [],
+    maintenance: [],
     reported: {
       instances: [],
       closedPorts: [],

@@ -62,6 +62,25 @@ export const SERVICE_FAULT_CASES: readonly CheckFaultCase[] = [
     mends: /undrain orders a/,
   },
   {
+    id: "in-maintenance",
+    change: (well) => ({
+      ...well,
+      maintenance: [
+        {
+          target: { machine: "10.0.0.7", namespace: "", service: "", instanceId: "" },
+          addresses: [],
+          reason: "new disk",
+          startedBy: "ana",
+          startedAt: new Date(well.wallMs - 7_200_000),
+          instances: [],
+          instanceCount: 2,
+        },
+      ],
+    }),
+    says: /for 2h.* with 2 instances, started by ana: "new disk"/,
+    mends: /weir maintenance end 10.0.0.7/,
+  },
+  {
     id: "lease-overdue",
     change: withOrders({ id: "a", leaseRemainingMs: 4_000 }, { id: "b" }),
     says: /overdue for 1 of 2 instances: a/,

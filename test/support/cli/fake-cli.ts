@@ -155,6 +155,7 @@ export class FakeCli {
         },
         close: async () => undefined,
       }),
+      resolveHost: async () => [],
       network: async () => fakeNetwork,
       localIdentity: async () => ({ isInitialised: () => false }) as unknown as LocalIdentityStore,
       joinedServers: () => [],

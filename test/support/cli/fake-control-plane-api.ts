@@ -57,6 +57,10 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
       unknownNames: [],
     }),
   };
+  readonly maintenance: ControlPlaneApi["maintenance"] = {
+    ...({} as ControlPlaneApi["maintenance"]),
+    listMaintenance: async () => ({ records: [] }),
+  };
   readonly regions: ControlPlaneApi["regions"] = {
     ...({} as ControlPlaneApi["regions"]),
     listRegions: async () => ({ regions: [] }),

@@ -19,7 +19,9 @@ const SETTINGS: ServiceSettings = {
 };
 
 /** Starts a watch of `orders` on a fake server, and returns it with the service table that it fills. */
-export function startOrdersWatch(options: { wantsAll?: boolean; services?: string[] } = {}) {
+export function startOrdersWatch(
+  options: { wantsAll?: boolean; services?: string[]; save?: () => Promise<void> } = {},
+) {
   const clock = new FakeClock();
   const log = new FakeLog();
   const source = new FakeWatchSource();
@@ -40,6 +42,7 @@ export function startOrdersWatch(options: { wantsAll?: boolean; services?: strin
     hello: { agentId: "a1", isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" },
     services: table,
     requests: table,
+    save: options.save,
     clock,
     random: () => 0,
     log,

@@ -1,4 +1,5 @@
-import { NO_DRAIN_DECISION, type ProcessState } from "../../../src/registry/core/instance-state.ts";
+import { NO_DRAIN_DECISION } from "../../../src/registry/core/drain-decision.ts";
+import type { ProcessState } from "../../../src/registry/core/instance-state.ts";
 import type { InstanceRecord } from "../../../src/registry/core/record.ts";
 import { Registry } from "../../../src/registry/core/registry.ts";
 import type { RegistryListener } from "../../../src/registry/core/registry-listener.ts";

@@ -10,6 +10,7 @@ import {
 } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../shared/core/request-outcome.ts";
+import { splitSoftwareVersion } from "../../../shared/core/software-version.ts";
 import type { DropKind } from "../../../shared/log/drop-counter.ts";
 import { lostLines } from "../../../shared/log/lost-lines.ts";
 import { writeConnectionMetrics } from "../../../telemetry/core/connection-metrics.ts";
@@ -64,7 +65,7 @@ export function agentMetrics(input: MetricsInput): MetricFamily[] {
   // Clears expired ejections, which would otherwise remain while there is no traffic.
   for (const { upstream } of services) upstream.health.review(input.nowMs);
   text.gauge("weir_agent_build_info", "Always 1; the version is a label.", [
-    { labels: { version: input.version }, value: 1 },
+    { labels: { version: splitSoftwareVersion(input.version).version }, value: 1 },
   ]);
   controlPlane(text, input, services);
   outcomes(text, services, [...(input.served ?? [])]);

@@ -15,6 +15,7 @@ import {
 } from "../../../shared/core/metrics-text.ts";
 import { splitServiceKey } from "../../../shared/core/names.ts";
 import { readinessText } from "../../../shared/core/readiness-check.ts";
+import { splitSoftwareVersion } from "../../../shared/core/software-version.ts";
 import type { AdminRequest, SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
@@ -69,7 +70,8 @@ export function adminPages(input: AdminPagesInput): SyncAdminRoutes {
     "/tap": ({ query }) => json(tapPage(input, query)),
     "/instances": () => json({ instances: input.instances() }),
     "/config": () => json(input.config()),
-    "/version": () => json({ name: "weir agent", id: input.agentId(), version: input.version }),
+    "/version": () =>
+      json({ name: "weir agent", id: input.agentId(), ...splitSoftwareVersion(input.version) }),
   };
 }
 

@@ -25,6 +25,7 @@ import {
 import { hostPartOfId } from "../../../shared/core/names.ts";
 import { MAX_RESTART_HOLD_MS } from "../../../shared/core/restart-hold.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../../shared/core/signals.ts";
+import { DEFAULT_DRAIN_DEADLINE_MS } from "../runtime/settings.ts";
 import { traceFields } from "./traces.ts";
 
 const MAX_WORKERS = 64;
@@ -158,8 +159,8 @@ export const agentSchema = z.strictObject({
   ...commandFields,
   // The default is longer than a typical request, and shorter than the stop timeout of supervisors.
   drainDeadline: setting(
-    boundedDuration({ minMs: 0, maxMs: 600_000 }).default(20_000),
-    "<duration> at shutdown, maximum time to wait for other agents to stop sending requests to the application",
+    boundedDuration({ minMs: 0, maxMs: 600_000 }).default(DEFAULT_DRAIN_DEADLINE_MS),
+    "<duration> at shutdown, maximum time to wait for callers to stop sending requests to the application",
     RELOADABLE,
   ),
   restartHold: setting(

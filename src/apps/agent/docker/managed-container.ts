@@ -192,7 +192,7 @@ export class ManagedContainer {
     };
     this.#registration = registration;
     try {
-      await proxy.setInstance(local);
+      await proxy.setInstance({ ...local, startedAtWallMs: registration.startedAtMs });
       registration.local = local;
       if (known === undefined) this.#deps.registrations.changed();
     } catch (error) {

@@ -1,5 +1,6 @@
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import { type MetricFamily, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
+import { splitSoftwareVersion } from "../../../shared/core/software-version.ts";
 import type { SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import { mergeMetrics } from "../admin/merged-metrics.ts";
@@ -69,7 +70,10 @@ export function machinePages(input: MachinePagesInput): SyncAdminRoutes {
     "/metrics": () => metricsPage(metricsOf(programs(), input.isFileInForce())),
     "/programs": () => ({ status: 200, body: { programs: programs().map(programView) } }),
     "/config": () => ({ status: 200, body: config() }),
-    "/version": () => ({ status: 200, body: { name: "weir agent", version } }),
+    "/version": () => ({
+      status: 200,
+      body: { name: "weir agent", ...splitSoftwareVersion(version) },
+    }),
   };
 }
 

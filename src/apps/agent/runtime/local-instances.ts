@@ -1,6 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { drainForRestart } from "../../../client/drain-for-restart.ts";
-import { type DrainDependencies, isDrainOver } from "../../../client/drain-instance.ts";
+import {
+  CONTAINER_LIST_WAIT_MS,
+  type DrainDependencies,
+  isDrainOver,
+  listWaitMsOf,
+} from "../../../client/drain-instance.ts";
 import type { LocalInstance } from "../../../client/local-instance.ts";
 import type { RegistrationView } from "../../../client/local-registration.ts";
 import type { DataPlane } from "../../../proxy/data-plane.ts";
@@ -36,7 +41,7 @@ import {
   type SetupCheckDependencies,
 } from "./instance-review.ts";
 import { ListenerSet } from "./listener-set.ts";
-import type { ProxyConfig } from "./settings.ts";
+import { DEFAULT_DRAIN_DEADLINE_MS, type ProxyConfig } from "./settings.ts";
 
 /**
  * The maximum time that a removed instance keeps its traffic while the instances that the same reload added are
@@ -55,6 +60,8 @@ const MAX_WITHDRAWN = 256;
 
 export interface InstanceDependencies extends DrainDependencies, SetupCheckDependencies {
   readonly log: Log;
+  /** Whether the agent is the main process of a container whose grace period it does not know. */
+  readonly isContainerMain?: boolean;
   /** Resolves an inbound address that the settings leave automatic. */
   placeInstance(local: InboundInstance): Promise<InboundInstance>;
   openInbound(spec: InboundListenerSpec, bind: BindOptions): Promise<OpenListener>;
@@ -379,9 +386,18 @@ export class LocalInstances {
   }
 
   async #drain(local: InboundInstance, drainMs: number, defaultHoldMs: number): Promise<void> {
-    const { log } = this.#deps;
+    const { log, clock } = this.#deps;
     const holdMs = local.restartHoldMs ?? defaultHoldMs;
-    const report = await drainForRestart(this.#plane, local, this.#deps, drainMs, holdMs);
+    // An operator who has raised the deadline has also given the container more time.
+    const isHurried = this.#deps.isContainerMain === true && drainMs <= DEFAULT_DRAIN_DEADLINE_MS;
+    const listsUntilMs = isHurried ? clock.nowMs() + CONTAINER_LIST_WAIT_MS : undefined;
+    const report = await drainForRestart(
+      this.#plane,
+      local,
+      { ...this.#deps, listsUntilMs },
+      drainMs,
+      holdMs,
+    );
     if (report === undefined) return;
     const fields = { instance: local.key, waitedMs: Math.round(report.waitedMs) };
     const pending = report.pending.map(({ agentId, detail }) => `${agentId}: ${detail}`);
@@ -391,6 +407,11 @@ export class LocalInstances {
       log.info(
         { ...fields, holdMs },
         "the last instance of the service is idle, and leaves for a restart",
+      );
+    else if (listWaitMsOf(report) > 0)
+      log.warn(
+        { ...fields, pending },
+        `the grace period was too short: clients with cached lists may call the instance for another ${Math.ceil(listWaitMsOf(report) / 1_000)} s. Raise drainDeadline and the supervisor's stop timeout, or list those clients in the server's passiveReaders`,
       );
     else
       log.warn(

@@ -26,11 +26,13 @@ import { createProgramLog } from "../../../shared/log/program-log.ts";
 import { systemNetwork } from "../../../shared/network/local-network.ts";
 import type { Prober } from "../../../shared/probe/prober.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
+import { isContainerMain } from "../../../shared/process/container-main.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
 import type { Workers } from "../workers/workers.ts";
 import type { ConfigChange } from "./change.ts";
 import { ChangeQueue } from "./change-queue.ts";
 import { adminListener, metricsListeners } from "./io/admin-listeners.ts";
+import { withApplicationStart } from "./io/application-start.ts";
 import { openRequestDependencies, PROBERS_BY_KIND } from "./io/request-dependencies.ts";
 import {
   type AgentDirectoryKey,
@@ -202,7 +204,9 @@ export async function openProxy(
     ...sending,
     prober: options.prober ?? proberByKind(PROBERS_BY_KIND),
     lastKnownGood: endpointCache(runtime, member),
-    placeInstance: (local) => withInboundAddress(local, surroundings),
+    placeInstance: async (local) =>
+      withInboundAddress(await withApplicationStart(local, traits.isInPod === true), surroundings),
+    isContainerMain: traits.isInPod !== true && isContainerMain(),
     isRestarting: runtime.isRestarting,
     openUplink: workers?.openUplink,
     source: caller && (() => caller),

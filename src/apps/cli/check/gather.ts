@@ -96,6 +96,7 @@ export async function gatherCheckFacts(
     callerSupport: plane.callerSupport,
     reported: plane.reported,
     regions: plane.regions,
+    maintenance: plane.maintenance,
     meshMode: plane.meshMode,
     clonedReplicaIds: plane.clonedReplicaIds,
     sharedHolders: plane.sharedHolders,
@@ -119,6 +120,7 @@ interface PlaneFacts
     | "callerSupport"
     | "reported"
     | "regions"
+    | "maintenance"
     | "meshMode"
     | "clonedReplicaIds"
     | "sharedHolders"
@@ -157,6 +159,7 @@ async function gatherControlPlane(context: Context, question: CheckScope): Promi
       api.status.getReportedStatus({ namespace: question.namespace, service: "" }),
     );
     facts.regions = await gatherRegions(api, question.namespace);
+    facts.maintenance = await gatherMaintenance(api, question.namespace);
     facts.callerSupport = await gatherCallerSupport(api, question.connect, question.namespace);
     if (question.target.usesTls) Object.assign(facts, await gatherAuthority(api));
   } catch (error) {
@@ -186,6 +189,20 @@ async function gatherRegions(
     failingOver: region.failingOver.filter(isAsked),
     blockedFailovers: region.blockedFailovers.filter(isAsked),
   }));
+}
+
+/** Ignores errors, because an older server lacks the method, and a caller with rights for one namespace may not call it. */
+async function gatherMaintenance(
+  api: ControlPlaneApi,
+  namespace: string,
+): Promise<CheckFacts["maintenance"]> {
+  const listing = await api.maintenance.listMaintenance({}).catch((error: unknown) => {
+    if (error instanceof MeshError) return undefined;
+    throw error;
+  });
+  return listing?.records.filter(
+    ({ target }) => [namespace, target?.namespace].includes("") || target?.namespace === namespace,
+  );
 }
 
 /** Fetches the mesh's mode, and the ids that are used twice. Ignores errors, as a replica without a CA rejects the call. */

@@ -167,6 +167,21 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "weir undrain": [
     ["Send requests to the drained instance orders-1 again", "weir undrain orders orders-1"],
   ],
+  "weir maintenance": [
+    ["Take a machine out of service before you patch it", "weir maintenance start 10.0.0.7"],
+  ],
+  "weir maintenance start": [
+    [
+      "Take all instances of a machine out of service, and wait until it may be stopped",
+      "weir maintenance start 10.0.0.7 --reason patching",
+    ],
+    [
+      "Keep the instance orders-1 out of service, even after it restarts",
+      "weir maintenance start orders orders-1",
+    ],
+  ],
+  "weir maintenance end": [["Return a machine to service", "weir maintenance end 10.0.0.7"]],
+  "weir maintenance list": [["List all maintenance with its age", "weir maintenance list"]],
   "weir evict": [
     [
       "Remove the instance orders-1 without waiting for its requests to finish",

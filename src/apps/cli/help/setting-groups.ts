@@ -47,7 +47,15 @@ const PROXY: Groups = {
 };
 
 const REGISTRIES: Groups = {
-  "DNS and registry compatibility": ["dns", "consul", "eureka", "nacos*", "registryHosts"],
+  "DNS and registry compatibility": [
+    "dns",
+    "consul",
+    "eureka",
+    "nacos*",
+    "registryHosts",
+    "passiveReaders",
+    "readerCacheTimes",
+  ],
 };
 
 const GROUPS = {

@@ -3,6 +3,7 @@ import { Command, CommanderError, Option } from "commander";
 import { textWithoutSecrets } from "../../../shared/config/without-secrets.ts";
 import { hasErrorCondition } from "../../../shared/core/error-condition.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
+import { splitSoftwareVersion } from "../../../shared/core/software-version.ts";
 import { DEFAULT_SERVER, GENERAL_HELP_GROUP } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, exitCodeOf, isPermanentStartupError } from "../exit-code.ts";
@@ -119,7 +120,7 @@ function newProgram({ version, terminal }: CliContext): Command {
   program.helpCommand(true);
   program.optionsGroup(GENERAL_HELP_GROUP).option("-V, --version", "print the version");
   program.on("option:version", () => {
-    terminal.out(`${version}\n`);
+    terminal.out(`${splitSoftwareVersion(version).version}\n`);
     throw new CommanderError(EXIT.ok, "commander.version", version);
   });
   return program;

@@ -14,7 +14,7 @@ import {
   parseServiceArgument,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { parseDeadline } from "../drain.ts";
+import { parseDeadline } from "../drain-wait.ts";
 import { EXIT } from "../exit-code.ts";
 import { printJson } from "../output.ts";
 import { type Column, formatTable, printable } from "../table.ts";

@@ -3,15 +3,14 @@ import type { TrafficService } from "../../../api/traffic-service.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type { WatchService } from "../../../discovery/watch-service.ts";
-import type { DeliveryWaiter } from "../../../drains/delivery-waits.ts";
 import type { ServedLists } from "../../../drains/served-lists.ts";
 import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
+import type { MaintenanceParts } from "../maintenance/maintenance-access.ts";
 import type { MirrorRecords } from "../mirrors/mirror-records.ts";
 import type { Regions } from "../regions/regions.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { ResourceService } from "../resources/resource-service.ts";
-import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { StatusReports } from "../status/status-reports.ts";
 import type { MeshTraffic } from "../traffic/traffic.ts";
@@ -33,13 +32,11 @@ export interface GuardedServices {
   readonly guard: Guard;
 }
 
-export interface AccessOptions {
+export interface AccessOptions extends MaintenanceParts {
   readonly replica: RegistryReplica;
   readonly discovery: Discovery;
   readonly watches: WatchSessions;
-  readonly resources: Resources;
   readonly mirrors: MirrorRecords;
-  readonly deliveries: DeliveryWaiter;
   readonly admin: AdminViews;
   readonly traffic: MeshTraffic;
   readonly servedLists: ServedLists;

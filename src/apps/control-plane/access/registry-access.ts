@@ -9,6 +9,7 @@ import type { ReplicaKnowledge } from "../../../discovery/core/replica-knowledge
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import { ServiceLongPolls } from "../../../discovery/service-long-polls.ts";
+import { drainDeadlineMs } from "../../../drains/core/drain-deadline.ts";
 import type { DrainResult } from "../../../drains/core/drain-result.ts";
 import type { ServedLists } from "../../../drains/served-lists.ts";
 import { leaseOf } from "../../../registry/attach-sessions.ts";
@@ -23,9 +24,9 @@ import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { Address, Metadata } from "../../../shared/core/instance.ts";
 import type { InstanceId, ServiceKey } from "../../../shared/core/names.ts";
 import type { RegistrationWarning } from "../../../shared/core/registration-warning.ts";
-import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { ExplainedWeight } from "../../../shared/core/weight-source.ts";
 import type { PermissionVerb, Principal } from "../../../shared/listener/authorizer.ts";
+import { MaintenanceAccess, type MaintenanceParts } from "../maintenance/maintenance-access.ts";
 import type { Imports } from "../regions/imports.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Guard } from "../rights/guard.ts";
@@ -33,13 +34,11 @@ import type { ServiceWeights } from "../weights/weights.ts";
 import { AttachAccess } from "./attach-access.ts";
 import { registrationWarnings } from "./registration-warnings.ts";
 
-const DEFAULT_DRAIN_MS = 30_000;
-const MAX_DRAIN_MS = 600_000;
-
 export class RegistryAccess implements RegistryService {
   readonly replicaId: string;
   readonly knowledge: ReplicaKnowledge;
   readonly reading: RegistryService["reading"];
+  readonly maintenance: MaintenanceAccess;
   readonly #guard: Guard;
   readonly #replica: RegistryReplica;
   readonly #discovery: Discovery;
@@ -52,13 +51,20 @@ export class RegistryAccess implements RegistryService {
     guard: Guard,
     replica: RegistryReplica,
     discovery: Discovery,
-    {
-      weights,
-      regions,
-      servedLists,
-    }: { weights: ServiceWeights; regions: { imports: Imports }; servedLists: ServedLists },
+    parts: MaintenanceParts & {
+      weights: ServiceWeights;
+      regions: { imports: Imports };
+      servedLists: ServedLists;
+    },
   ) {
-    this.reading = (protocol, what) => servedLists.reading(protocol, what);
+    const { weights, regions, servedLists } = parts;
+    this.maintenance = new MaintenanceAccess(guard, parts);
+    this.reading = (reader, target) => {
+      const key = (target.includes("/") ? target : `${target}/*`) as ServiceKey;
+      return guard.may(reader.caller, "watch", key)
+        ? servedLists.reading(reader, target)
+        : () => undefined;
+    };
     this.#imports = regions.imports;
     this.#weights = weights;
     this.replicaId = replica.replicaId;
@@ -151,23 +157,22 @@ export class RegistryAccess implements RegistryService {
   async drain(
     caller: Principal,
     lease: LeaseKey,
-    deadlineMs = DEFAULT_DRAIN_MS,
+    deadlineMs: number | undefined,
     signal: AbortSignal,
   ): Promise<DrainResult> {
     this.#guard.allowInstance(caller, "drain", lease);
     this.#guard.checkNotImported(lease.service);
     this.#guard.checkNotExternal(lease.service);
-    if (deadlineMs < 0 || deadlineMs > MAX_DRAIN_MS) {
-      const description = `must be 0 s..${MAX_DRAIN_MS / 1_000} s`;
-      throw invalidArgument([{ field: "deadline", description }]);
-    }
-    return this.#replica.drain(lease, deadlineMs, signal);
+    return this.#replica.drain(lease, drainDeadlineMs(deadlineMs), signal);
   }
 
   async undrain(caller: Principal, lease: LeaseKey): Promise<number> {
     this.#guard.allowInstance(caller, "drain", lease, "undrain");
     this.#guard.checkNotImported(lease.service);
     this.#guard.checkNotExternal(lease.service);
+    const record = this.#replica.registry.find(lease);
+    if (record !== undefined)
+      await this.maintenance.endBeforeUndrain(caller, record, lease.registrationId === "");
     return this.#replica.undrain(lease);
   }
 

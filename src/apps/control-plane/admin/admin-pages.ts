@@ -10,6 +10,7 @@ import { METRICS_CONTENT_TYPE } from "../../../shared/core/metrics-text.ts";
 import { splitServiceKey } from "../../../shared/core/names.ts";
 import { readinessText } from "../../../shared/core/readiness-check.ts";
 import { splitImportKey } from "../../../shared/core/regions.ts";
+import { splitSoftwareVersion } from "../../../shared/core/software-version.ts";
 import type {
   AdminRequest,
   AdminRoutes,
@@ -80,7 +81,7 @@ export function createProbeRoutes(
       if (!query.has("verbose")) return { status, body: `${why ?? "ready"}\n` };
       return { status, body: readinessText(readiness.checks(facts(), admin.resources())) };
     },
-    "/version": () => ({ status: 200, body: { version: admin.status().softwareVersion } }),
+    "/version": () => ({ status: 200, body: splitSoftwareVersion(admin.status().softwareVersion) }),
   };
   return { pages, whyNotReady };
 }

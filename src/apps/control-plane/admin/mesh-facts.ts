@@ -13,6 +13,8 @@ import {
 } from "../../../discovery/core/external-view.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { RegisteredService } from "../../../registry/core/record.ts";
+import type { MaintenanceRecords } from "../maintenance/maintenance-records.ts";
+import { listMaintenance } from "../maintenance/maintenance-views.ts";
 import type { RegionOverviewSource } from "../regions/region-overview.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
@@ -34,6 +36,7 @@ export interface MeshFactsSource extends StatusSource, RegionOverviewSource, Cal
   readonly traffic: MeshTraffic;
   readonly weights: ServiceWeights;
   readonly rights: Rights;
+  readonly maintenanceRecords: MaintenanceRecords;
 }
 
 type OwnServiceFacts = ServiceFacts & { readonly callers: ServiceCallers };
@@ -74,6 +77,9 @@ export function collectMeshFacts(
     alarms,
     reported: collectReportedStatus(plane),
     regions: plane.features.open.regionTrust.overview(),
+    get maintenance() {
+      return listMaintenance(plane.maintenanceRecords);
+    },
     get callers() {
       return services.map(({ callers }) => callers);
     },

@@ -4,6 +4,7 @@ import type { Discovery } from "../../../discovery/discovery.ts";
 import { ACK_BUCKET_BOUNDS_MS } from "../../../discovery/watch/ack-times.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import { type MetricSample, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
+import { splitSoftwareVersion } from "../../../shared/core/software-version.ts";
 import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import { lostLines } from "../../../shared/log/lost-lines.ts";
 import { writeRegionMetrics } from "../regions/region-metrics.ts";
@@ -53,7 +54,7 @@ export function renderServerMetrics(
   const text = new MetricsBuilder();
   const resources = admin.resources();
   text.gauge("weir_build_info", "The running version.", [
-    { labels: { version: status.softwareVersion }, value: 1 },
+    { labels: { version: splitSoftwareVersion(status.softwareVersion).version }, value: 1 },
   ]);
   writeInstanceMetrics(text, replica.registry.services, discovery.views().filter(isExternal));
   writeStatusMetrics(text, statusReports);

@@ -1,6 +1,5 @@
 import type { RegistryService } from "../../../api/registry-service.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
-import type { ServedLists } from "../../../drains/served-lists.ts";
 import { linearRegExp } from "../../../routing/schema/linear-regexp.ts";
 import {
   COMPAT_LISTENER_NAMES,
@@ -22,6 +21,7 @@ import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { systemClock } from "../../../shared/timing/system-clock.ts";
 import type { ServerConfig } from "../config.ts";
 import type { StateFiles } from "../state-files.ts";
+import { type ClosedServicesOptions, followClosedServices } from "./closed-services.ts";
 import { closeConnectionsWhileCutOff } from "./closing-while-cut-off.ts";
 import { type ConsulListenerOptions, openConsulListener } from "./consul/consul-listener.ts";
 import { startDnsServer } from "./dns/io/dns-server.ts";
@@ -46,7 +46,6 @@ interface CompatDependencies
   readonly softwareVersion: string;
   readonly stateFiles: StateFiles | undefined;
   readonly dnsAnswers: EventCounter<DnsResponseCode>;
-  readonly servedLists: ServedLists;
 }
 
 type OpenOne = (
@@ -56,8 +55,8 @@ type OpenOne = (
 ) => Promise<CompatListener>;
 
 const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
-  dns: (listen, { registry, dnsAnswers, servedLists, replicas }) =>
-    startDnsServer(listen, registry, dnsAnswers, servedLists, replicas),
+  dns: (listen, { registry, dnsAnswers, replicas }) =>
+    startDnsServer(listen, registry, dnsAnswers, replicas),
   async consul(listen, { security, stateFiles, ...deps }, { advertise, registryHosts: hostNames }) {
     const prober = proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber });
     const baseDeps = { clock: systemClock, random: Math.random, prober, linearRegExp };
@@ -99,10 +98,7 @@ const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
 };
 
 export interface CompatContext
-  extends Omit<
-    CompatDependencies,
-    "registry" | "records" | "replicas" | "contact" | "servedLists"
-  > {
+  extends Omit<CompatDependencies, "registry" | "records" | "replicas" | "contact"> {
   readonly config: ServerConfig;
   readonly cleanup: CleanupStack;
   readonly plane: {
@@ -110,7 +106,8 @@ export interface CompatContext
     readonly registry: CompatDependencies["records"];
     readonly watches: { readonly peers: CompatDependencies["replicas"] };
     readonly contact: CompatDependencies["contact"];
-    readonly servedLists: ServedLists;
+    readonly discovery: ClosedServicesOptions["discovery"];
+    readonly rights: { readonly rules: { readonly mode: string } | undefined };
   };
 }
 
@@ -119,16 +116,21 @@ export async function openCompatListeners(
   context: CompatContext,
 ): Promise<{ compatListeners: CompatListenerAddresses }> {
   const { config, cleanup, plane, ...given } = context;
-  const { access, registry: records, watches, contact, servedLists } = plane;
+  const { access, registry: records, watches, contact, discovery, rights } = plane;
   const deps = {
     ...given,
     registry: access.registry,
     records,
     replicas: watches.peers,
     contact,
-    servedLists,
   };
   const compatListeners: Partial<Record<CompatListenerName, string>> = {};
+  if (COMPAT_LISTENER_NAMES.some((name) => config[name] !== undefined)) {
+    const meshMode = (): string | undefined => rights.rules?.mode;
+    cleanup.defer(
+      followClosedServices({ discovery, registry: records, clock: systemClock, meshMode }),
+    );
+  }
   for (const name of COMPAT_LISTENER_NAMES) {
     const listen = config[name];
     if (listen === undefined) continue;

@@ -1,7 +1,7 @@
 import type { RegistryService, ServiceState } from "../../../api/registry-service.ts";
-import type { RegistryProtocol } from "../../../discovery/core/drain-state/blocker.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import { newestVersion } from "../../../discovery/service-long-polls.ts";
+import type { ListReader } from "../../../drains/served-lists.ts";
 import type { InstanceRecord } from "../../../registry/core/record.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
@@ -41,7 +41,7 @@ type States = readonly (ServiceState | undefined)[];
 /** Returns the candidate services' views. If their version equals `known`, first waits for a change or an abort. */
 export async function longPollServiceViews(
   registry: RegistryService,
-  { caller, protocol }: { readonly caller: Principal; readonly protocol: RegistryProtocol },
+  caller: Principal,
   candidates: ServiceKeyCandidates,
   known: number,
   signal: AbortSignal,
@@ -57,26 +57,34 @@ export async function longPollServiceViews(
     4 * Number(knowledge.canServeCatalog) +
     2 * Number(knowledge.canServe) +
     Number(knowledge.canDenyExistence);
-  const beginReading = (): (() => void)[] =>
-    states.flatMap((state) => (state ? registry.reading(protocol, state.view) : []));
   if (version() === known && !signal.aborted) {
     const done = new AbortController();
     const end = (): void => done.abort("the wait is over");
-    // A client that waits for the next list is using the current one.
-    const readings = beginReading();
     signal.addEventListener("abort", end);
     await Promise.race(
       keys.map((key, i) => since(key, versionOf([states[i]]), done.signal)),
     ).finally(() => {
       signal.removeEventListener("abort", end);
       end();
-      for (const endReading of readings) endReading();
     });
     states = await present();
   }
-  for (const endReading of beginReading()) endReading();
   const views = knowledge.canServe ? states.flatMap((state) => state?.view ?? []) : [];
   return { views, version: version(), isComplete: knowledge.canDenyExistence };
+}
+
+/** Makes drains wait for a client that reads a name. @returns a function to call when the client has its last list */
+export function readingServices(
+  registry: RegistryService,
+  reader: ListReader,
+  candidates: ServiceKeyCandidates,
+): () => void {
+  const ends = candidates.flatMap((key) =>
+    key === undefined ? [] : registry.reading(reader, key),
+  );
+  return () => {
+    for (const end of ends) end();
+  };
 }
 
 function versionOf(states: States): number {

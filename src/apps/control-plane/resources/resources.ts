@@ -169,6 +169,11 @@ export class Resources {
     return history.length > 0 ? history : this.#missing(key);
   }
 
+  /** False while this replica lacks resources that other replicas have. */
+  get isWhole(): boolean {
+    return this.#whyLacking?.() === undefined;
+  }
+
   /** @throws MeshError NOT_SYNCED while this replica lacks resources that other replicas have */
   checkWhole(): void {
     const why = this.#whyLacking?.();

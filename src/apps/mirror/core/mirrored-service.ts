@@ -1,5 +1,6 @@
 import { endpointsToMirror } from "../../../client/core/serving.ts";
 import { applicationPorts, choosePort } from "../../../routing/core/port-choice.ts";
+import { enforcesAccess } from "../../../shared/core/agent-labels.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { hash64 } from "../../../shared/core/hash.ts";
 import {
@@ -16,7 +17,6 @@ import {
 } from "../../../shared/core/mirrored-instance.ts";
 import { type InstanceId, isInstanceId, type RegistrationId } from "../../../shared/core/names.ts";
 import { MAX_LEASE_MS, MAX_WEIGHT } from "../../../shared/core/validate-instance.ts";
-import { enforcesAccess } from "./anonymous-access.ts";
 import { ENTRY_FORMATS, MIRROR_ENTRY_PREFIX, recognizeFormat } from "./entry-formats.ts";
 import {
   addressOf,

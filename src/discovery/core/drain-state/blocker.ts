@@ -17,10 +17,12 @@ export interface PendingAgent {
   readonly agentId: string;
   readonly kind: DrainBlockReason;
   readonly detail: string;
+  /** Set if the wait ends by itself after this time. */
+  readonly remainingMs?: number | undefined;
 }
 
-/** The registries whose clients Weir serves. */
-export type RegistryProtocol = "Consul" | "Eureka" | "Nacos";
+/** The protocols whose clients receive lists without confirming them. */
+export type ListProtocol = "DNS" | "Resolve" | "Consul" | "Eureka" | "Nacos";
 
 export type BlockerCause =
   | { readonly cause: "agent-disconnected"; readonly agoMs: number; readonly waitMs: number }
@@ -32,8 +34,13 @@ export type BlockerCause =
   | { readonly cause: "agent-busy"; readonly count: number; readonly reason: string | undefined }
   | { readonly cause: "sessions" }
   | { readonly cause: "xds-calls" }
-  | { readonly cause: "dns-answers"; readonly agoMs: number; readonly waitMs: number }
-  | { readonly cause: "dns-without-replacement" }
+  | {
+      readonly cause: "list-cached";
+      readonly protocol: ListProtocol;
+      readonly agoMs: number;
+      readonly waitMs: number;
+    }
+  | { readonly cause: "list-without-replacement"; readonly protocol: ListProtocol }
   | { readonly cause: "mirror-absent"; readonly path: string; readonly record: string }
   | { readonly cause: "no-replacement" }
   | { readonly cause: "no-failover"; readonly target: string; readonly why: string }
@@ -50,10 +57,9 @@ export type BlockerCause =
   | { readonly cause: "agent-unverified"; readonly reason: string }
   | { readonly cause: "xds-unverified"; readonly count: number }
   | { readonly cause: "absent-unverified"; readonly count: number }
-  | { readonly cause: "dns-unverified"; readonly agoMs: number }
   | {
       readonly cause: "list-unverified";
-      readonly protocol: RegistryProtocol;
+      readonly protocol: ListProtocol;
       readonly agoMs: number;
     }
   | { readonly cause: "replica-unverified"; readonly agoMs: number };
@@ -63,7 +69,9 @@ export type Blocker = BlockerCause & { readonly id: string };
 
 export function toPendingAgent(blocker: Blocker): PendingAgent {
   const [kind, detail] = describe(blocker);
-  return { agentId: blocker.id, kind, detail };
+  const agent = { agentId: blocker.id, kind, detail };
+  if (blocker.cause !== "list-cached") return agent;
+  return { ...agent, remainingMs: Math.ceil(blocker.waitMs - blocker.agoMs) };
 }
 
 export function isBlocking({ kind }: PendingAgent): boolean {
@@ -105,15 +113,15 @@ function describe(one: BlockerCause): readonly [DrainBlockReason, string] {
         "in-flight",
         `the xDS client has not confirmed that its calls have ended; the drain waits ${seconds(CALLS_END_WITHIN_MS)} for them`,
       ];
-    case "dns-answers":
+    case "list-cached":
       return [
         "in-flight",
-        `a DNS client may have received the instance's address ${seconds(one.agoMs)} ago; the drain waits ${seconds(one.waitMs)} for it`,
+        `a ${one.protocol} client may have received the instance's address ${seconds(one.agoMs)} ago; the drain waits ${seconds(one.waitMs)} for it`,
       ];
-    case "dns-without-replacement":
+    case "list-without-replacement":
       return [
         "last-endpoint",
-        "DNS clients use the service, and no other instance can take their requests",
+        `${one.protocol} clients use the service, and no other instance can take their requests`,
       ];
     case "mirror-absent":
       return [
@@ -164,15 +172,10 @@ function describe(one: BlockerCause): readonly [DrainBlockReason, string] {
         "assumed-idle",
         `${formatCountOf(one.count, "caller")} lost the connection to this replica; a caller that still runs and has not moved to another replica does not know of the drain`,
       ];
-    case "dns-unverified":
-      return [
-        "assumed-idle",
-        `a DNS client looked the service up ${seconds(one.agoMs)} ago, and may have kept the address or a connection`,
-      ];
     case "list-unverified":
       return [
         "assumed-idle",
-        `a ${one.protocol} client read the service ${seconds(one.agoMs)} ago, and may call the instance until it has refreshed its list and its load balancer`,
+        `a ${one.protocol} client looked the service up ${seconds(one.agoMs)} ago, and may have kept the address or a connection`,
       ];
     case "replica-unverified":
       return [

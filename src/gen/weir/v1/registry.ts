@@ -103,7 +103,7 @@ export const PendingReason = {
    */
   PENDING_REASON_REPLICA_UNREACHABLE: 6,
   /**
-   * PENDING_REASON_ASSUMED_IDLE - The drain has waited for callers that cannot confirm that they are idle: xDS clients, DNS clients, disconnected
+   * PENDING_REASON_ASSUMED_IDLE - The drain has waited for callers that cannot confirm that they are idle: xDS clients, readers of lists, disconnected
    * callers, or the clients of a replica that is down. This reason does not block the drain.
    */
   PENDING_REASON_ASSUMED_IDLE: 7,
@@ -167,7 +167,14 @@ export interface RegisterRequest {
    * `registration_id`. A replica may have accepted the first attempt, so the server dates the registration from that
    * time.
    */
-  unansweredMs?: number | undefined;
+  unansweredMs?:
+    | number
+    | undefined;
+  /**
+   * For a client that registers another process, the milliseconds since that process started. The registration continues
+   * an operator's drain of the previous registration, if the process is older than that drain.
+   */
+  processAgeMs?: number | undefined;
 }
 
 /** The response of RegistryService.Register. */
@@ -259,6 +266,8 @@ export interface PendingAgent {
   reason: PendingReason;
   /** A human-readable explanation. */
   detail: string;
+  /** For a client that may still use a cached list, the milliseconds until the drain stops waiting for that client. */
+  remainingMs?: number | undefined;
 }
 
 /** The response of RegistryService.Drain. */
@@ -337,7 +346,14 @@ export interface Registration {
    * `registration_id`. A replica may have accepted the first attempt, so the server dates the registration from that
    * time.
    */
-  unansweredMs?: number | undefined;
+  unansweredMs?:
+    | number
+    | undefined;
+  /**
+   * For a client that registers another process, the milliseconds since that process started. The registration continues
+   * an operator's drain of the previous registration, if the process is older than that drain.
+   */
+  processAgeMs?: number | undefined;
 }
 
 /** A batch of up to 1,000 registrations. The server responds with one RegisterResults message. */
@@ -578,7 +594,13 @@ export interface ListInstancesResponse {
 }
 
 function createBaseRegisterRequest(): RegisterRequest {
-  return { instance: undefined, serviceDefaults: undefined, leaseToken: Buffer.alloc(0), unansweredMs: undefined };
+  return {
+    instance: undefined,
+    serviceDefaults: undefined,
+    leaseToken: Buffer.alloc(0),
+    unansweredMs: undefined,
+    processAgeMs: undefined,
+  };
 }
 
 export const RegisterRequest: MessageFns<RegisterRequest> = {
@@ -594,6 +616,9 @@ export const RegisterRequest: MessageFns<RegisterRequest> = {
     }
     if (message.unansweredMs !== undefined) {
       writer.uint32(32).uint32(message.unansweredMs);
+    }
+    if (message.processAgeMs !== undefined) {
+      writer.uint32(41).double(message.processAgeMs);
     }
     return writer;
   },
@@ -641,6 +666,14 @@ export const RegisterRequest: MessageFns<RegisterRequest> = {
             }
 
             message.unansweredMs = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.processAgeMs = reader.double();
             continue;
           }
         }
@@ -1182,7 +1215,7 @@ export const DrainRequest: MessageFns<DrainRequest> = {
 };
 
 function createBasePendingAgent(): PendingAgent {
-  return { agentId: "", reason: 0, detail: "" };
+  return { agentId: "", reason: 0, detail: "", remainingMs: undefined };
 }
 
 export const PendingAgent: MessageFns<PendingAgent> = {
@@ -1195,6 +1228,9 @@ export const PendingAgent: MessageFns<PendingAgent> = {
     }
     if (message.detail !== "") {
       writer.uint32(26).string(message.detail);
+    }
+    if (message.remainingMs !== undefined) {
+      writer.uint32(32).uint32(message.remainingMs);
     }
     return writer;
   },
@@ -1234,6 +1270,14 @@ export const PendingAgent: MessageFns<PendingAgent> = {
             }
 
             message.detail = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.remainingMs = reader.uint32();
             continue;
           }
         }
@@ -1573,7 +1617,13 @@ export const AttachHello: MessageFns<AttachHello> = {
 };
 
 function createBaseRegistration(): Registration {
-  return { instance: undefined, serviceDefaults: undefined, leaseToken: Buffer.alloc(0), unansweredMs: undefined };
+  return {
+    instance: undefined,
+    serviceDefaults: undefined,
+    leaseToken: Buffer.alloc(0),
+    unansweredMs: undefined,
+    processAgeMs: undefined,
+  };
 }
 
 export const Registration: MessageFns<Registration> = {
@@ -1589,6 +1639,9 @@ export const Registration: MessageFns<Registration> = {
     }
     if (message.unansweredMs !== undefined) {
       writer.uint32(32).uint32(message.unansweredMs);
+    }
+    if (message.processAgeMs !== undefined) {
+      writer.uint32(41).double(message.processAgeMs);
     }
     return writer;
   },
@@ -1636,6 +1689,14 @@ export const Registration: MessageFns<Registration> = {
             }
 
             message.unansweredMs = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.processAgeMs = reader.double();
             continue;
           }
         }
@@ -3021,7 +3082,8 @@ export const RegistryServiceService = {
   },
   /**
    * Stops new requests to an instance and waits for its in-flight requests to finish. After the outcome SAFE, you can
-   * stop the process. Any replica accepts the call and waits for the agents of all replicas.
+   * stop the process. Any replica accepts the call and waits for the agents of all replicas. Without a
+   * `registration_id`, the drain also outlasts a restart of the instance's agent.
    */
   drain: {
     path: "/weir.v1.RegistryService/Drain" as const,
@@ -3032,7 +3094,12 @@ export const RegistryServiceService = {
     responseSerialize: (value: DrainResponse): Buffer => Buffer.from(DrainResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DrainResponse => DrainResponse.decode(value),
   },
-  /** Cancels a drain, so that the instance receives requests again. */
+  /**
+   * Cancels a drain, so that the instance receives requests again. Without a `registration_id`, the call also ends
+   * the instance's own maintenance.
+   *
+   * Errors: INVALID_ARGUMENT if maintenance still covers the instance.
+   */
   undrain: {
     path: "/weir.v1.RegistryService/Undrain" as const,
     requestStream: false as const,
@@ -3103,10 +3170,16 @@ export interface RegistryServiceServer extends UntypedServiceImplementation {
   deregister: handleUnaryCall<DeregisterRequest, DeregisterResponse>;
   /**
    * Stops new requests to an instance and waits for its in-flight requests to finish. After the outcome SAFE, you can
-   * stop the process. Any replica accepts the call and waits for the agents of all replicas.
+   * stop the process. Any replica accepts the call and waits for the agents of all replicas. Without a
+   * `registration_id`, the drain also outlasts a restart of the instance's agent.
    */
   drain: handleUnaryCall<DrainRequest, DrainResponse>;
-  /** Cancels a drain, so that the instance receives requests again. */
+  /**
+   * Cancels a drain, so that the instance receives requests again. Without a `registration_id`, the call also ends
+   * the instance's own maintenance.
+   *
+   * Errors: INVALID_ARGUMENT if maintenance still covers the instance.
+   */
   undrain: handleUnaryCall<UndrainRequest, UndrainResponse>;
   /**
    * Opens a session that registers many instances over one stream. One heartbeat renews all leases of the session.
@@ -3185,7 +3258,8 @@ export interface RegistryServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Stops new requests to an instance and waits for its in-flight requests to finish. After the outcome SAFE, you can
-   * stop the process. Any replica accepts the call and waits for the agents of all replicas.
+   * stop the process. Any replica accepts the call and waits for the agents of all replicas. Without a
+   * `registration_id`, the drain also outlasts a restart of the instance's agent.
    */
   drain(
     request: DrainRequest,
@@ -3202,7 +3276,12 @@ export interface RegistryServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DrainResponse) => void,
   ): ClientUnaryCall;
-  /** Cancels a drain, so that the instance receives requests again. */
+  /**
+   * Cancels a drain, so that the instance receives requests again. Without a `registration_id`, the call also ends
+   * the instance's own maintenance.
+   *
+   * Errors: INVALID_ARGUMENT if maintenance still covers the instance.
+   */
   undrain(
     request: UndrainRequest,
     callback: (error: ServiceError | null, response: UndrainResponse) => void,

@@ -162,19 +162,37 @@ export class ConsulAgent {
     reason: string | undefined,
   ): Promise<void> {
     const found = this.find(sender, id);
-    if (found !== undefined) return this.#maintain(sender, found, { maintenance: reason });
-    await this.#setDraining(sender, this.#leaseOf(sender, id), reason !== undefined);
+    const lease = this.#leaseOf(sender, id);
+    if (found === undefined) await this.#setDraining(sender, lease, reason !== undefined);
+    else await this.#maintain(sender, found, { maintenance: reason });
+    if (reason !== undefined)
+      await this.#options.registry.maintenance.startFor("Consul", sender.caller, {
+        target: lease,
+        reason,
+      });
+    else if (
+      found?.registration.nodeMaintenance !== undefined &&
+      this.#options.registry.maintenance.reasonAt(found.registration.machine) !== undefined
+    )
+      await this.#setDraining(sender, lease, false);
   }
 
   async setNodeMaintenance(sender: ConsulRequestSender, reason: string | undefined): Promise<void> {
-    const all = this.ofMachine(sender);
-    if (all.length === 0 && reason !== undefined) {
-      if (!this.#options.registry.knowledge.canDenyRegistration)
-        throw notSyncedError(`a service of ${sender.origin.address}`);
-      const message = `no service is registered from ${sender.origin.address}; name another machine with ?node=ADDRESS`;
-      throw new MeshError("INSTANCE_NOT_FOUND", message);
-    }
-    const changed = all.filter(
+    const { maintenance } = this.#options.registry;
+    const { caller, origin } = sender;
+    if (reason === undefined) await maintenance.end(caller, origin.address);
+    else
+      await maintenance
+        .startFor("Consul", caller, { target: origin.address, reason, allowsEmpty: origin.isNamed })
+        .catch((error: unknown) => {
+          if (!(error instanceof MeshError) || error.code !== "INSTANCE_NOT_FOUND") throw error;
+          // Behind a proxy, the address is not that of the caller's machine.
+          throw new MeshError(
+            error.code,
+            `no service is registered from ${origin.address}; name the machine with ?node=ADDRESS`,
+          );
+        });
+    const changed = this.ofMachine(sender).filter(
       ({ registration }) => (registration.nodeMaintenance ?? reason) !== undefined,
     );
     await Promise.all(
@@ -210,7 +228,11 @@ export class ConsulAgent {
     ];
     const results = registration.results.filter(([one]) => one !== id || check !== undefined);
     const definition = { ...registration.definition, checks };
-    return this.#change(sender, { ...registration, definition, results }, leaseOf(record));
+    return this.#change(
+      sender,
+      { ...registration, definition, results, ...maintenanceIn({ record, registration }) },
+      leaseOf(record),
+    );
   }
 
   async removeCheck(sender: ConsulRequestSender, checkId: string): Promise<void> {
@@ -271,11 +293,14 @@ export class ConsulAgent {
     const saved = this.#options.records
       .save(this.#serviceManager.registerOwned(next, leaseOf(record), owner))
       .catch(() => undefined);
-    await this.#setDraining(
-      sender,
-      leaseOf(record),
-      (next.maintenance ?? next.nodeMaintenance) !== undefined,
-    );
+    const isOut = (next.maintenance ?? next.nodeMaintenance) !== undefined;
+    const { maintenanceRevision, drainedAtMs } = record.process.decision;
+    // A machine's record drains and undrains its instances itself, unless it could not be stored.
+    const isDecided =
+      isOut === record.isDraining ||
+      (record.isDraining && (maintenanceRevision ?? drainedAtMs) !== undefined);
+    if ("maintenance" in change || !isDecided)
+      await this.#setDraining(sender, leaseOf(record), isOut);
     await saved;
   }
 
@@ -285,7 +310,9 @@ export class ConsulAgent {
     isDraining: boolean,
   ): Promise<void> {
     const { registry } = this.#options;
-    await (isDraining ? registry.drain(caller, lease, 0, signal) : registry.undrain(caller, lease));
+    await (isDraining
+      ? registry.drain(caller, lease, 0, signal)
+      : registry.maintenance.end(caller, lease));
   }
 
   #mayReplace({ caller }: ConsulRequestSender, { record }: ConsulServiceRecord): void {
@@ -299,10 +326,11 @@ export class ConsulAgent {
     former: ConsulServiceRecord | undefined,
   ): Maintenance {
     if (former !== undefined) return maintenanceIn(former);
-    const sibling = next.node
-      ? undefined
-      : this.#serviceManager.index.first("machine", origin.address);
-    return { nodeMaintenance: sibling && maintenanceIn(sibling).nodeMaintenance };
+    if (next.node) return {};
+    // Only the machine's other services know of maintenance that could not be stored.
+    const sibling = this.#serviceManager.index.first("machine", origin.address);
+    const reason = this.#options.registry.maintenance.reasonAt(origin.address);
+    return { nodeMaintenance: reason ?? (sibling && maintenanceIn(sibling).nodeMaintenance) };
   }
 
   /** Detects an identical re-registration, and treats it as a heartbeat that does not restart the checks. */

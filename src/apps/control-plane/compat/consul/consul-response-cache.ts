@@ -80,7 +80,7 @@ export class ConsulResponseCache {
     return async (caller, known, signal) => {
       const { views, ...state } = await longPollServiceViews(
         this.#registry,
-        { caller, protocol: "Consul" },
+        caller,
         candidates,
         known,
         signal,

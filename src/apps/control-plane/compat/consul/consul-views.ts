@@ -15,7 +15,9 @@ import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { DEFAULT_WEIGHT } from "../../../../shared/core/instance.ts";
 import type { ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import type { CheckDefinition, CheckStatus } from "./check-definition.ts";
+import { MACHINE_CHECK_ID, UNCHECKED_MACHINE } from "./machine-check.ts";
 import { type CatalogNode, type ConsulRegistration, decodeConsulNative } from "./registration.ts";
+import type { CheckResult } from "./running-check.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
 /** Consul's default datacenter name. Weir has no datacenters. */
@@ -37,15 +39,17 @@ export interface ConsulInstanceView {
   readonly checks: readonly CheckView[];
 }
 
-/** The node check that Consul reports for a live agent. Source: hashicorp/consul, agent/structs/catalog.go. */
-const ALIVE: CheckView = {
-  CheckID: "serfHealth",
-  Name: "Serf Health Status",
-  Status: "passing",
-  Notes: "",
-  Output: "Agent alive and reachable",
-  Type: "",
-};
+/** The node check that Consul reports for each agent. Source: hashicorp/consul, agent/structs/catalog.go. */
+function machineCheck({ status, output }: CheckResult = UNCHECKED_MACHINE): CheckView {
+  return {
+    CheckID: MACHINE_CHECK_ID,
+    Name: "Serf Health Status",
+    Status: status,
+    Notes: "",
+    Output: output,
+    Type: "",
+  };
+}
 
 const units = new WeakMap<
   ServiceView,
@@ -112,7 +116,7 @@ export function buildInstanceView(
       Type: typeOf(check),
     };
   });
-  const nodeChecks = node === undefined ? [ALIVE] : [];
+  const nodeChecks = node === undefined ? [machineCheck(results.get(MACHINE_CHECK_ID))] : [];
   const { maintenance, nodeMaintenance } = registration;
   if (state === "draining" && nodeMaintenance !== undefined)
     nodeChecks.unshift(maintenanceCheck("node", "", nodeMaintenance));
@@ -158,7 +162,7 @@ export const SAMPLE_INSTANCE_VIEW: ConsulInstanceView = {
     SocketPath: "",
     Locality: { Region: "", Zone: "" },
   },
-  checks: [{ ...ALIVE, CheckID: "service:consul" }],
+  checks: [{ ...machineCheck(), CheckID: "service:consul" }],
 };
 
 export function worstStatus(checks: readonly Pick<CheckView, "Status">[]): CheckStatus {

@@ -106,13 +106,15 @@ export class ServiceTagsResponse {
 /**
  * Returns the instances with this Consul name (case-insensitive), plus instances registered through other APIs. If no
  * instance has this Consul name, the name is treated as the service's mesh name. A non-ASCII name matches only Consul
- * names.
+ * names. Instances that would refuse the client are left out.
  */
 export function findByConsulName(
   views: readonly ServiceView[],
   name: string,
 ): ServiceEndpointEntry[] {
-  const all = [...iterateServiceEndpoints(views)];
+  const all = [...iterateServiceEndpoints(views)].filter(({ view, endpoint }) =>
+    view.servesAnonymous(endpoint),
+  );
   const wanted = name.toLowerCase();
   const nameOf = ({ view, endpoint }: ServiceEndpointEntry) =>
     registeredConsulNameOf(endpoint, view.service)?.toLowerCase();

@@ -2,6 +2,7 @@ import type { InstanceId, RegistrationId, ServiceKey } from "../../../../shared/
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import { MAX_CHECKS } from "./check-definition.ts";
+import { MACHINE_CHECK_ID, MachineCheck, type MachineCheckOptions } from "./machine-check.ts";
 import { type ConsulRegistration, callerServicesToSave } from "./registration.ts";
 import { RunningCheck, type RunningCheckOptions } from "./running-check.ts";
 
@@ -29,13 +30,14 @@ export class OwnedConsulService {
   /** Whether a check's output has changed since the record was last written. */
   hasNewOutput = false;
   readonly #registration: ConsulRegistration;
+  readonly #machine: MachineCheck | undefined;
 
   /** @throws MeshError INVALID_ARGUMENT for too many checks */
   constructor(
     registration: ConsulRegistration,
     place: RegistryLocation,
     caller: Principal,
-    options: RunningCheckOptions,
+    options: RunningCheckOptions & MachineCheckOptions,
   ) {
     const { checks } = registration.definition;
     if (checks.length > MAX_CHECKS) {
@@ -46,6 +48,8 @@ export class OwnedConsulService {
     this.#registration = registration;
     this.place = place;
     this.caller = caller;
+    if (MachineCheck.isNeededBy(registration))
+      this.#machine = new MachineCheck(registration, options);
     const last = new Map(registration.results);
     this.checks = new Map(
       checks.map((check) => [check.id, new RunningCheck(check, last.get(check.id), options)]),
@@ -55,6 +59,7 @@ export class OwnedConsulService {
   /** The registration with the current check results. */
   get registration(): ConsulRegistration {
     const results = Array.from(this.checks, ([id, { result }]) => [id, result] as const);
+    if (this.#machine !== undefined) results.push([MACHINE_CHECK_ID, this.#machine.result]);
     const callerServices = callerServicesToSave(this.caller);
     return { ...this.#registration, caller: this.caller.name, callerServices, results };
   }
@@ -62,9 +67,11 @@ export class OwnedConsulService {
   /** @param isTakenOver whether the service is part of a bulk takeover from an earlier run or another replica */
   start(isTakenOver: boolean): void {
     for (const check of this.checks.values()) check.start(isTakenOver);
+    this.#machine?.start(isTakenOver);
   }
 
   stop(): void {
     for (const check of this.checks.values()) check.stop();
+    this.#machine?.stop();
   }
 }

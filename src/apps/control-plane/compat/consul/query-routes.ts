@@ -1,11 +1,18 @@
 import type { ServiceCatalog } from "../../../../api/registry-service.ts";
 import type { ServiceView } from "../../../../discovery/core/service-view.ts";
-import { CONSUL_SERVER_PORT } from "../../../../shared/core/consul-names.ts";
+import type { ListReader } from "../../../../drains/served-lists.ts";
+import {
+  CONSUL_SERVER_PORT,
+  consulNameToServiceKeys,
+} from "../../../../shared/core/consul-names.ts";
 import { hostOf, joinHostPort } from "../../../../shared/core/host-port.ts";
+import { DEFAULT_NAMESPACE } from "../../../../shared/core/names.ts";
+import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { iterateServiceEndpoints, type ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import { EventLoopPacer } from "../../reads/event-loop-pacer.ts";
 import { buildJsonArray } from "../../reads/long-text.ts";
 import type { RegistryHttpRequest } from "../http/registry-http.ts";
+import { readingServices } from "../named-services.ts";
 import type { ConsulResponseCache } from "./consul-response-cache.ts";
 import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
 import {
@@ -49,7 +56,14 @@ export function queryRoutes(
           new EventLoopPacer(),
         );
       };
-      return answers.answer(request, selection.key, { since: answers.ofService(name, make) });
+      const answer = () =>
+        answers.answer(request, selection.key, { since: answers.ofService(name, make) });
+      // A list of checks has no addresses.
+      if (entriesOf === serviceCheckEntries) return answer();
+      return whileReading(
+        readingServices(registry, readerOf(request), consulNameToServiceKeys(name)),
+        answer,
+      );
     };
   const ofAll =
     (maker: (selection: QueryFilters, name: string) => List): ConsulRoute =>
@@ -61,6 +75,9 @@ export function queryRoutes(
         since: answers.ofAll(maker(selection, name)),
       });
     };
+  const ofStatus = ofAll((selection, status) =>
+    checks(selection, (catalog) => lists.withStatus(catalog, status), status),
+  );
   const constant = (body: unknown) => (request: RegistryHttpRequest) =>
     answers.constant(request, body);
   const leader = joinHostPort(host, CONSUL_SERVER_PORT);
@@ -76,12 +93,30 @@ export function queryRoutes(
     "GET health/node/": ofAll((selection, name) =>
       checks(selection, (catalog) => lists.at(catalog, name), "any"),
     ),
-    "GET health/state/": ofAll((selection, status) =>
-      checks(selection, (catalog) => lists.withStatus(catalog, status), status),
-    ),
+    "GET health/state/"(request, status) {
+      const answer = async () => ofStatus(request, status);
+      // Fabio waits on this list, and reads its services again only after a change.
+      if (status !== "any" && status !== "passing") return answer();
+      return whileReading(registry.reading(readerOf(request), DEFAULT_NAMESPACE), answer);
+    },
     "GET status/leader": constant(leader),
     "GET status/peers": constant([leader]),
   };
+}
+
+function readerOf(request: RegistryHttpRequest): ListReader {
+  return { ...request, kind: Number(request.query.get("index")) > 0 ? "consul-watch" : "consul" };
+}
+
+async function whileReading(
+  end: () => void,
+  answer: () => Promise<HttpAnswer>,
+): Promise<HttpAnswer> {
+  try {
+    return await answer();
+  } finally {
+    end();
+  }
 }
 
 function names(

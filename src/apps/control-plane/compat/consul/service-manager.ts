@@ -118,6 +118,7 @@ export class ConsulServiceManager {
         kept.hasNewOutput = true;
       },
       givenUp: () => this.#giveUp(kept),
+      isCutOff: () => contact.isCutOff,
     });
     if (isTakenOver) kept.isProvisional = !contact.hearsEveryone;
     else kept.changedAtMs = clock.nowMs();

@@ -13,9 +13,9 @@ export interface EurekaApplication {
   readonly counts: Map<EurekaStatus, number>;
 }
 
-/** Excludes unix sockets, because Eureka clients connect over TCP. */
-export function isForEureka({ endpoint }: ServiceEndpointEntry): boolean {
-  return endpoint.address.kind !== "unix";
+/** Excludes the instances that Eureka clients cannot call, because they connect over TCP and have no identity. */
+export function isForEureka({ view, endpoint }: ServiceEndpointEntry): boolean {
+  return endpoint.address.kind !== "unix" && view.servesAnonymous(endpoint);
 }
 
 /** Groups instances into applications. One service can yield several, such as `ORDER_SERVICE` and `ORDER-SERVICE`. */

@@ -63,15 +63,20 @@ export const INSTANCE_CALL_HANDLERS: Readonly<Record<string, Call>> = {
     await registry.deregister(caller, lease);
     return DONE;
   },
-  /** Drains or undrains an instance for an operator. Unlike `weir drain`, it does not wait for the agents. */
-  async "PUT status"(registry, { caller, query, signal }, lease) {
+  /** Starts or ends an instance's maintenance. Unlike `weir maintenance`, it does not wait for callers. */
+  async "PUT status"(registry, request, lease) {
+    const { caller, query, signal } = request;
     const status = EUREKA_STATUSES.find((known) => known === query.get("value")?.toUpperCase());
     if (status === undefined) {
       const description = `must be one of ${EUREKA_STATUSES.join(", ")}`;
       throw invalidArgument([{ field: "value", description }]);
     }
-    if (status !== "UP" && status !== "UNKNOWN") await registry.drain(caller, lease, 0, signal);
-    else await registry.undrain(caller, lease);
+    if (status === "UP" || status === "UNKNOWN") return removeOverride(registry, request, lease);
+    await registry.drain(caller, lease, 0, signal);
+    await registry.maintenance.startFor("Eureka", caller, {
+      target: lease,
+      reason: `Eureka status ${status}`,
+    });
     return DONE;
   },
   "PUT metadata"(registry, { caller, query }, lease) {
@@ -91,11 +96,20 @@ export const INSTANCE_CALL_HANDLERS: Readonly<Record<string, Call>> = {
     registry.register(caller, () => parseEurekaRegistration(registry, entry.app, body));
     return DONE;
   },
-  async "DELETE status"(registry, { caller }, lease) {
-    await registry.undrain(caller, lease);
-    return DONE;
-  },
+  "DELETE status": removeOverride,
 };
+
+async function removeOverride(
+  registry: RegistryService,
+  { caller }: RegistryHttpRequest,
+  lease: LeaseKey,
+): Promise<HttpAnswer> {
+  // For an unknown instance, the undrain reports why it is unknown.
+  if (registry.holderOf(lease.service, lease.instanceId) === undefined)
+    await registry.undrain(caller, lease);
+  await registry.maintenance.end(caller, lease);
+  return DONE;
+}
 
 /**
  * Renews the lease. Asks the client to register again if it reports a different status or a newer change than the

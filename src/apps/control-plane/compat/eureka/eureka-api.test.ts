@@ -365,6 +365,6 @@ test("a drain names Eureka clients as unverified once one has fetched the regist
   await applications();
   clock.advance(2_000);
   expect(await reservations()).toEqual([
-    expect.stringMatching(/^assumed-idle: a Eureka client read the service 2 s ago/),
+    expect.stringMatching(/^assumed-idle: a Eureka client looked the service up 2 s ago/),
   ]);
 });

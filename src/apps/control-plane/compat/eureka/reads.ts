@@ -39,7 +39,8 @@ export function createEurekaReadHandler(
     [JSON_FORMAT, XML_FORMAT].map((format) => [format, new EurekaListCache(format)]),
   );
   const lookUps = createEurekaLookups();
-  return ({ caller, accept, acceptsGzip }, [resource = "", name = "", id]) => {
+  return (request, [resource = "", name = "", id]) => {
+    const { caller, accept, acceptsGzip } = request;
     const isList = resource === "apps" && (name === "" || name === "delta");
     const isKnown = name !== "" && Object.hasOwn(lookUps, resource);
     const lookUp = isKnown ? lookUps[resource] : undefined;
@@ -47,7 +48,7 @@ export function createEurekaReadHandler(
     const catalog = registry.catalog(caller, DEFAULT_NAMESPACE);
     if (!catalog.canServe) return NOT_SYNCED_RESPONSE;
     // Most clients fetch the whole registry, and their requests do not show which applications they call.
-    registry.reading("Eureka", DEFAULT_NAMESPACE)();
+    registry.reading({ ...request, kind: "eureka" }, DEFAULT_NAMESPACE)();
     const missing = catalog.canDeny ? NOT_FOUND : NOT_SYNCED_RESPONSE;
     const format = formatFor(accept);
     if (isList) return lists.get(format)?.answer(catalog, acceptsGzip);

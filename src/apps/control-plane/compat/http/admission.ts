@@ -56,10 +56,21 @@ export function createAdmissionCheck(
     if (identity === undefined) return refusalFor(authenticator.whyRefused(peer, token));
     const path = segmentsOf(pathname);
     if (path === undefined) return { status: 400, body: "the path has an invalid %-escape\n" };
-    const { accept, acceptsGzip, forwardedFor } = headers;
+    const { accept, acceptsGzip, forwardedFor, userAgent } = headers;
     return (body, gone) =>
       runHttpHandler({ identity, peer: peer.address, authenticator }, gone, ({ caller, signal }) =>
-        api({ method, path, query, accept, acceptsGzip, forwardedFor, body, caller, signal }),
+        api({
+          method,
+          path,
+          query,
+          accept,
+          acceptsGzip,
+          forwardedFor,
+          userAgent,
+          body,
+          caller,
+          signal,
+        }),
       );
   };
 }
@@ -89,6 +100,7 @@ function headersOf(head: string) {
     authorization: "",
     consulToken: "",
     forwardedFor: "",
+    userAgent: "",
   };
   fields.begin(head, head.indexOf("\r\n") + 2, head.length - 2);
   while (fields.next()) {
@@ -97,6 +109,7 @@ function headersOf(head: string) {
     else if (fields.is("origin")) headers.hasOrigin = true;
     else if (fields.is("authorization")) headers.authorization ||= fields.value;
     else if (fields.is("x-consul-token")) headers.consulToken ||= fields.value;
+    else if (fields.is("user-agent")) headers.userAgent = fields.value;
     else if (fields.is("x-forwarded-for")) headers.forwardedFor ||= fields.value;
   }
   return headers;

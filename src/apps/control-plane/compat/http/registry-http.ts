@@ -10,6 +10,7 @@ export interface RegistryHttpRequest {
   /** The Accept header; `""` if absent. */
   readonly accept: string;
   readonly acceptsGzip: boolean;
+  readonly userAgent?: string;
   /** The X-Forwarded-For header, which is not verified. */
   readonly forwardedFor?: string;
   /** `""` if the request has no body. */

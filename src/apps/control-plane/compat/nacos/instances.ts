@@ -113,8 +113,8 @@ export async function buildNacosServiceInfo(
   const names = clusters.split(",").filter(Boolean);
   const prefix = nativePrefixOf(wanted);
   const hosts: ReturnType<typeof hostOf>[] = [];
-  await new EventLoopPacer().each(iterateServiceEndpoints(views), ({ endpoint }) => {
-    if (hasOtherNacosName(endpoint.native, prefix)) return;
+  await new EventLoopPacer().each(iterateServiceEndpoints(views), ({ view, endpoint }) => {
+    if (hasOtherNacosName(endpoint.native, prefix) || !view.servesAnonymous(endpoint)) return;
     const { address, state, weight } = endpoint;
     if (address.kind === "unix" || state === "draining" || weight === 0) return;
     const host = hostOf(endpoint, `${groupName}@@${name}`);

@@ -164,18 +164,21 @@ test("a drain outlasts a Nacos client's reconnection, but not its exit", async (
   expect(await stateAfterClosing(true)).toEqual(["healthy"]);
 });
 
-test("a drain names a Nacos subscriber that it could not verify, however long that has waited", async () => {
+test("a drain waits for a Nacos subscriber's cache, however long ago the subscriber got its list", async () => {
   for (const id of ["a", "b"]) plane.replica.register(aRegisterInput({ id, leaseMs: 300_000 }));
   const drain = async () => {
     const draining = plane.replica.drain(aLeaseKey("a"), 0, new AbortController().signal);
     return (await draining).pending.map(({ kind, detail }) => `${kind}: ${detail}`);
   };
-  expect(await drain()).toEqual([]);
   await ask("SubscribeServiceRequest", { ...ofOrders(), subscribe: true, clusters: "" });
   await waitUntil(() => expect(pushed).toHaveLength(1));
   clock.advance(60_000);
   expect(await drain()).toEqual([
-    expect.stringMatching(/^assumed-idle: a Nacos client read the service 0 s ago/),
+    expect.stringMatching(/^in-flight: a Nacos client .* 0 s ago; the drain waits 45 s/),
+  ]);
+  clock.advance(45_000);
+  expect(await drain()).toEqual([
+    expect.stringMatching(/^assumed-idle: a Nacos client looked the service up 0 s ago/),
   ]);
 });
 

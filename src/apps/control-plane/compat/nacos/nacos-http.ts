@@ -1,4 +1,5 @@
 import type { RegistryService } from "../../../../api/registry-service.ts";
+import type { ListReader } from "../../../../drains/served-lists.ts";
 import type { LeaseKey } from "../../../../registry/core/registry.ts";
 import { checkJsonLimits } from "../../../../shared/core/json-limits.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
@@ -8,7 +9,7 @@ import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import type { RegistryHttpHandler } from "../http/registry-http.ts";
-import { longPollServiceViews } from "../named-services.ts";
+import { longPollServiceViews, readingServices } from "../named-services.ts";
 import { listServiceNames } from "./answers.ts";
 import { buildNacosServiceInfo, nacosInstanceId, registrationOf } from "./instances.ts";
 import { asNacosCaller } from "./nacos-api.ts";
@@ -40,6 +41,7 @@ interface Call {
   readonly registry: RegistryService;
   readonly clock: Clock;
   readonly caller: Principal;
+  readonly reader: ListReader;
   readonly signal: AbortSignal;
   readonly name: NacosName;
   readonly parameters: Readonly<Record<string, string>>;
@@ -56,7 +58,7 @@ const ROUTES = new Map<string, (call: Call) => HttpAnswer | Promise<HttpAnswer>>
 
 /** Version 1 of Nacos' HTTP API for naming, which clients without gRPC use. Source: nacos.io/docs/v1/open-api. */
 export function nacosHttpApi(registry: RegistryService, clock: Clock): RegistryHttpHandler {
-  return ({ method, path, query, body, caller: sender, signal }) => {
+  return ({ method, path, query, body, caller: sender, signal, userAgent, forwardedFor }) => {
     const caller = asNacosCaller(sender);
     registry.checkCaller(caller);
     if (method === "POST" && LOGIN_PATH.test(path.join("/"))) return LOGGED_IN;
@@ -73,6 +75,7 @@ export function nacosHttpApi(registry: RegistryService, clock: Clock): RegistryH
       registry,
       clock,
       caller,
+      reader: { kind: "nacos", caller, userAgent, forwardedFor },
       signal,
       parameters,
       name: { namespace, groupName, serviceName },
@@ -109,14 +112,16 @@ async function instances({
   registry,
   clock,
   caller,
+  reader,
   signal,
   name,
   parameters,
 }: Call): Promise<HttpAnswer> {
   const { clusters = "", healthyOnly } = parameters;
+  readingServices(registry, reader, nacosServiceCandidates(name))();
   const known = await longPollServiceViews(
     registry,
-    { caller, protocol: "Nacos" },
+    caller,
     nacosServiceCandidates(name),
     -1,
     signal,

@@ -2,7 +2,11 @@ import type { RegistryService } from "../../../../api/registry-service.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { type CandidateServiceViews, longPollServiceViews } from "../named-services.ts";
+import {
+  type CandidateServiceViews,
+  longPollServiceViews,
+  readingServices,
+} from "../named-services.ts";
 import { buildNacosServiceInfo, type NacosServiceQuery } from "./instances.ts";
 import type { NacosSink } from "./nacos-service.ts";
 import { nacosServiceCandidates } from "./names.ts";
@@ -27,6 +31,7 @@ export class NacosSubscriptions {
   }
 
   async query(wanted: NacosServiceQuery) {
+    this.#reading(wanted)();
     return this.#infoOf(wanted, await this.#since(wanted, -1, new AbortController().signal));
   }
 
@@ -44,7 +49,10 @@ export class NacosSubscriptions {
     if (!this.#open.has(key)) {
       const controller = new AbortController();
       this.#open.set(key, controller);
-      this.#follow(wanted, controller.signal).catch((error: unknown) => this.#sink.fail(error));
+      const endReading = this.#reading(wanted);
+      this.#follow(wanted, controller.signal)
+        .catch((error: unknown) => this.#sink.fail(error))
+        .finally(endReading);
     }
     return info;
   }
@@ -72,6 +80,14 @@ export class NacosSubscriptions {
     }
   }
 
+  #reading(wanted: NacosServiceQuery): () => void {
+    return readingServices(
+      this.#registry,
+      { kind: "nacos", caller: this.#caller },
+      nacosServiceCandidates(wanted),
+    );
+  }
+
   #since(
     wanted: NacosServiceQuery,
     version: number,
@@ -79,7 +95,7 @@ export class NacosSubscriptions {
   ): Promise<CandidateServiceViews> {
     return longPollServiceViews(
       this.#registry,
-      { caller: this.#caller, protocol: "Nacos" },
+      this.#caller,
       nacosServiceCandidates(wanted),
       version,
       signal,

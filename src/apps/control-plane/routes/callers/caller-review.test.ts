@@ -30,7 +30,8 @@ const CALLERS = {
   agent: (plane) => new TestAgent(plane, "a").watch(),
   library: (plane) => new TestAgent(plane, "l", true, [], "", { program: "library" }).watch(),
   haproxy: (plane) => new TestAgent(plane, "h", true, [], "", { program: "haproxy" }).watch(),
-  dns: (plane) => plane.servedLists.answered(plane.replica.resolve(ORDERS)),
+  dns: (plane) =>
+    plane.servedLists.reading({ kind: "dns", caller: { name: "dns", peer: "" } }, ORDERS)(),
   grpc: (plane) => new XdsTestClient(plane).ask("route", ORDERS),
   grpcWithIdentity: (plane) => new XdsTestClient(plane, { hasIdentity: true }).ask("route", ORDERS),
   envoyRoutes: (plane) => anEnvoy(plane, ORDERS),

@@ -188,7 +188,15 @@ export interface ProcessState {
   /** Whether the latest operator action was a drain. */
   draining: boolean;
   /** The tombstone for the removed attachments of the process. The field is unset if no attachment was removed. */
-  end: End | undefined;
+  end:
+    | End
+    | undefined;
+  /** For a drain that an operator requested for the instance ID, its Unix time in milliseconds. */
+  drainedAtMs?:
+    | bigint
+    | undefined;
+  /** For a decision that followed from maintenance records, the revision of the resources on which it was based. */
+  maintenanceRevision?: bigint | undefined;
 }
 
 /** A client's lease at one replica. Only the owning replica modifies the attachment. */
@@ -514,6 +522,8 @@ export interface PendingEntry {
   reason: PendingReason;
   /** A human-readable explanation. */
   detail: string;
+  /** The milliseconds until the wait ends by itself, if it does. */
+  remainingMs?: number | undefined;
 }
 
 /** The error for a call that the replica recognised but could not perform. */
@@ -1004,6 +1014,8 @@ function createBaseProcessState(): ProcessState {
     operatorRevision: 0n,
     draining: false,
     end: undefined,
+    drainedAtMs: undefined,
+    maintenanceRevision: undefined,
   };
 }
 
@@ -1032,6 +1044,18 @@ export const ProcessState: MessageFns<ProcessState> = {
     }
     if (message.end !== undefined) {
       End.encode(message.end, writer.uint32(50).fork()).join();
+    }
+    if (message.drainedAtMs !== undefined) {
+      if (BigInt.asUintN(64, message.drainedAtMs) !== message.drainedAtMs) {
+        throw new globalThis.Error("value provided for field message.drainedAtMs of type uint64 too large");
+      }
+      writer.uint32(56).uint64(message.drainedAtMs);
+    }
+    if (message.maintenanceRevision !== undefined) {
+      if (BigInt.asUintN(64, message.maintenanceRevision) !== message.maintenanceRevision) {
+        throw new globalThis.Error("value provided for field message.maintenanceRevision of type uint64 too large");
+      }
+      writer.uint32(64).uint64(message.maintenanceRevision);
     }
     return writer;
   },
@@ -1095,6 +1119,22 @@ export const ProcessState: MessageFns<ProcessState> = {
             }
 
             message.end = End.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.drainedAtMs = reader.uint64() as bigint;
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.maintenanceRevision = reader.uint64() as bigint;
             continue;
           }
         }
@@ -2751,7 +2791,7 @@ export const PendingReply: MessageFns<PendingReply> = {
 };
 
 function createBasePendingEntry(): PendingEntry {
-  return { agentId: "", reason: 0, detail: "" };
+  return { agentId: "", reason: 0, detail: "", remainingMs: undefined };
 }
 
 export const PendingEntry: MessageFns<PendingEntry> = {
@@ -2764,6 +2804,9 @@ export const PendingEntry: MessageFns<PendingEntry> = {
     }
     if (message.detail !== "") {
       writer.uint32(26).string(message.detail);
+    }
+    if (message.remainingMs !== undefined) {
+      writer.uint32(32).uint32(message.remainingMs);
     }
     return writer;
   },
@@ -2803,6 +2846,14 @@ export const PendingEntry: MessageFns<PendingEntry> = {
             }
 
             message.detail = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.remainingMs = reader.uint32();
             continue;
           }
         }

@@ -2,7 +2,6 @@ import { isIP } from "node:net";
 import type { RegistryService } from "../../../../../api/registry-service.ts";
 import type { ServiceView } from "../../../../../discovery/core/service-view.ts";
 import { compiledRulesOf } from "../../../../../discovery/view-rules.ts";
-import type { ServedLists } from "../../../../../drains/served-lists.ts";
 import { CONSUL_SERVER_PORT } from "../../../../../shared/core/consul-names.ts";
 import type { EventCounter } from "../../../../../shared/core/event-counter.ts";
 import { hostOf } from "../../../../../shared/core/host-port.ts";
@@ -36,7 +35,7 @@ const TCP_ROOM: DnsResponseLimit = { maxBytes: 65_535, asksAgain: false };
  */
 const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 8_192, 65_535]);
 
-export type DnsRegistry = Pick<RegistryService, "resolve" | "knowledge">;
+export type DnsRegistry = Pick<RegistryService, "resolve" | "reading" | "knowledge">;
 
 export type ListReplicas = () => readonly ReplicaAddress[];
 
@@ -54,17 +53,14 @@ interface Listed {
 export class DnsResponder {
   readonly #registry: DnsRegistry;
   readonly #answers: EventCounter<DnsResponseCode>;
-  readonly #lookups: ServedLists;
   readonly #replicas: ListReplicas;
   readonly #listed = new WeakMap<ServiceView, Listed>();
 
   constructor(
     registry: DnsRegistry,
     answers: EventCounter<DnsResponseCode>,
-    lookups: ServedLists,
     replicas: ListReplicas = () => [],
   ) {
-    this.#lookups = lookups;
     this.#replicas = replicas;
     this.#registry = registry;
     this.#answers = answers;
@@ -111,10 +107,11 @@ export class DnsResponder {
 
   #endpointsOf(service: ServiceKey, tag: string, peer: string): readonly DnsEndpoint[] {
     try {
-      const { view } = this.#registry.resolve({ name: "dns", peer, port: "dns" }, service);
+      const caller = { name: "dns", peer, port: "dns" } as const;
+      const { view } = this.#registry.resolve(caller, service);
       // An empty list causes SERVFAIL, so the resolver tries another server instead of using an incomplete list.
       if (!this.#registry.knowledge.canServe) return [];
-      this.#lookups.answered(view);
+      this.#registry.reading({ kind: "dns", caller }, service)();
       return this.#listOf(view, tag);
     } catch (error) {
       if (isMissingService(error)) return service === SERVERS && tag === "" ? this.#servers() : [];

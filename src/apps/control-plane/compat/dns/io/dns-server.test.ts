@@ -39,12 +39,7 @@ beforeEach(async () => {
   // Advance the clock, so that the batched registry changes are published.
   clock.advance(100);
   answers = new EventCounter<DnsResponseCode>([]);
-  const server = await startDnsServer(
-    await freeAddress(),
-    plane.access.registry,
-    answers,
-    plane.servedLists,
-  );
+  const server = await startDnsServer(await freeAddress(), plane.access.registry, answers);
   onTestFinished(() => server.stop());
   port = Number(server.address.split(":").at(-1));
 });

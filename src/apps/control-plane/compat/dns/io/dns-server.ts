@@ -1,4 +1,3 @@
-import type { ServedLists } from "../../../../../drains/served-lists.ts";
 import type { EventCounter } from "../../../../../shared/core/event-counter.ts";
 import type { DnsResponseCode } from "../../../../../shared/dns/core/dns-message.ts";
 import { listenForDns, type RunningDnsServer } from "../../../../../shared/dns/dns-listener.ts";
@@ -9,8 +8,7 @@ export function startDnsServer(
   address: string,
   registry: DnsRegistry,
   answers: EventCounter<DnsResponseCode>,
-  lookups: ServedLists,
   replicas?: ListReplicas,
 ): Promise<RunningDnsServer> {
-  return listenForDns(address, "--dns", new DnsResponder(registry, answers, lookups, replicas));
+  return listenForDns(address, "--dns", new DnsResponder(registry, answers, replicas));
 }

@@ -1,12 +1,6 @@
-import { readAccessSpec } from "../../../identity/core/access-rules.ts";
-import { deliveredAccess } from "../../../identity/core/namespace-access.ts";
-import { ACCESS_ENFORCED, ACCESS_LABEL } from "../../../shared/core/agent-labels.ts";
-import type { Endpoint } from "../../../shared/core/endpoint.ts";
-import type { DeliveredResource } from "../../../shared/core/resource.ts";
-
-export function enforcesAccess({ metadata }: Endpoint): boolean {
-  return metadata.get(ACCESS_LABEL) === ACCESS_ENFORCED;
-}
+import type { DeliveredResource } from "../../shared/core/resource.ts";
+import { readAccessSpec } from "./access-rules.ts";
+import { deliveredAccess } from "./namespace-access.ts";
 
 /** Explains why a service's inbound ports reject every call of an external registry's clients, which have no identity. */
 export function whyAnonymousIsRefused(
