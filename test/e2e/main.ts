@@ -35,6 +35,7 @@ import { runIdentityClients } from "./identity/identity-clients.ts";
 import { runRotateScenario } from "./identity/rotate.ts";
 import { runLibraryScenario } from "./library/library.ts";
 import { runRateLimitScenario } from "./limits/rate-limit.ts";
+import { runMaintenanceTest } from "./maintenance/maintenance.ts";
 import { runMirrorsScenario } from "./mirrors/mirrors.ts";
 import { runNemesis } from "./nemesis/nemesis.ts";
 import { runOutcomesScenario } from "./outcomes/outcomes.ts";
@@ -71,6 +72,7 @@ const RUNS: Readonly<
   programs: runProgramSignalChecks,
   reload: runReloadScenario,
   drain: runDrainTest,
+  maintenance: runMaintenanceTest,
   sessions: runSessionCookieTest,
   replicas: runReplicaFaultTest,
   rebalance: runRebalanceTest,

@@ -81,7 +81,7 @@ function checkSafe(world: SimulatedMesh, asked: SimReplica, lease: LeaseKey): vo
     if (entry === undefined || its.length === 0) continue;
     if (isJustBack(world, asked, agent, lease.service)) continue;
     const { upstream } = entry;
-    // Known limitation: until a restarted agent reconnects, it may lack updates that it acknowledged but did not save.
+    // Known limitation: until a restarted agent reconnects, it may lack a drain that its slow or full disk did not save.
     if (agent.check?.hasReceived(lease.service) !== true) continue;
     if (!its.every((replica) => canUseOthers(replica, agent, lease))) continue;
     // Skip if the other instances have left. They may have existed when each replica responded to the drain.

@@ -19,6 +19,7 @@ import { Stage } from "../harness/stage.ts";
 import type { CallerSetup } from "./caller.ts";
 import { type Deployment, deployScenario, probeOf } from "./deployment.ts";
 import { LIFECYCLE_SCENARIOS } from "./lifecycle-scenarios.ts";
+import { judgeRegistryCaller, REGISTRY_CALLERS } from "./registry-callers.ts";
 import { ROUTE_SCENARIOS } from "./route-scenarios.ts";
 import type { Probe, Scenario } from "./scenario.ts";
 import { SERVICE_SCENARIOS } from "./service-scenarios.ts";
@@ -52,7 +53,11 @@ export function runCallersTest(
     const trials: Trial[] = [];
     for (const [namespace, scenarios] of Object.entries(plan))
       trials.push(...(await prepare({ stage, plane, dnsAddress, namespace }, scenarios, isSmall)));
-    if (trials.length === 0) throw new Error(`no scenario's name contains "${only}"`);
+    const ofRegistries = isSmall
+      ? []
+      : REGISTRY_CALLERS.filter(({ name }) => `registry-${name}`.includes(only));
+    if (trials.length + ofRegistries.length === 0)
+      throw new Error(`no scenario's name contains "${only}"`);
     stage.note(`the callers are ready for ${trials.length} checks`);
     const differences = await reviewCallers(plane);
     const verdicts = await Promise.all(
@@ -60,7 +65,16 @@ export function runCallersTest(
     );
     for (const { outcome, description } of verdicts)
       if (outcome === "warned") stage.note(description);
-    return summarise(trials, verdicts);
+    const installed = await Promise.all(
+      ofRegistries.map(async (one) => [one, await one.install()] as const),
+    );
+    verdicts.push(
+      ...(await Promise.all(installed.map((one) => judgeRegistryCaller(stage, ...one)))).flat(),
+    );
+    return summarise(
+      new Set(trials.map(({ probe }) => probe.caller)).size + ofRegistries.length,
+      verdicts,
+    );
   });
 }
 
@@ -109,14 +123,14 @@ async function reviewCallers({ address }: ControlPlane): Promise<readonly Caller
   return differences;
 }
 
-function summarise(trials: readonly Trial[], verdicts: readonly Verdict[]): RunOutcome {
+function summarise(callers: number, verdicts: readonly Verdict[]): RunOutcome {
   const having = (...outcomes: Verdict["outcome"][]): Verdict[] =>
     verdicts.filter(({ outcome }) => outcomes.includes(outcome));
   const countCells = (some: readonly Verdict[]): number =>
     new Set(some.map(({ cell }) => cell)).size;
   const wrong = having("wrong", "false-safe");
   const figures = {
-    callers: new Set(trials.map(({ probe }) => probe.caller)).size,
+    callers,
     cells: countCells(verdicts),
     checks: verdicts.length,
     warned: countCells(having("warned")),

@@ -149,7 +149,7 @@ async function listenAddresses(services: readonly string[]): Promise<Map<string,
 }
 
 /** Each request has its own connection, so that a connection cannot explain why requests reach one instance. */
-async function sendTo(
+export async function sendTo(
   address: string | undefined,
   service: string,
   { path, headers, body }: Call,

@@ -134,7 +134,7 @@ export async function createReplica(
           undefined,
           await secured?.bearer(),
         );
-        return status.isSettled && status.softwareVersion === version;
+        return status.isSettled && status.softwareVersion.split("+")[0] === version;
       });
     },
   };

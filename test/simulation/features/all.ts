@@ -15,12 +15,14 @@ import { SILENT_PEER_FAULTS } from "../regressions/silent-peers.ts";
 import { STORE_REGRESSIONS } from "../regressions/store.ts";
 import type { SimFeature } from "./feature.ts";
 import { LIMITS_FEATURE } from "./limits.ts";
+import { MAINTENANCE_FEATURE } from "./maintenance.ts";
 import { PROCESS_ORDER_FEATURE } from "./process-order.ts";
 import { READINESS_FEATURE } from "./readiness.ts";
 import { REGISTRIES_FEATURE } from "./registries.ts";
 import { RESTORES_FEATURE } from "./restores.ts";
 import { ROLLOUTS_FEATURE } from "./rollouts.ts";
 import { SECURITY_FEATURE } from "./security.ts";
+import { STATUS_FEATURE } from "./status.ts";
 import { STORE_FEATURE } from "./store.ts";
 import { WEIGHTS_FEATURE } from "./weights.ts";
 import { WRONG_CLOCKS_FEATURE } from "./wrong-clocks.ts";
@@ -38,6 +40,8 @@ export const SIM_FEATURES: readonly SimFeature[] = [
   ROLLOUTS_FEATURE,
   LIMITS_FEATURE,
   WRONG_CLOCKS_FEATURE,
+  MAINTENANCE_FEATURE,
+  STATUS_FEATURE,
 ];
 
 /** The features that build on another feature. */

@@ -1,0 +1,34 @@
+<!-- What Caller.java needs: mvn -Dgroup=GROUP -Dstarter=ARTIFACT -Drelease=VERSION -->
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>weir.test</groupId>
+  <artifactId>spring-caller</artifactId>
+  <version>1</version>
+  <dependencyManagement>
+    <dependencies>
+      <dependency>
+        <groupId>org.springframework.boot</groupId>
+        <artifactId>spring-boot-dependencies</artifactId>
+        <version>3.5.16</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
+  <dependencies>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-web</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.cloud</groupId>
+      <artifactId>spring-cloud-starter-loadbalancer</artifactId>
+      <version>4.3.0</version>
+    </dependency>
+    <dependency>
+      <groupId>${group}</groupId>
+      <artifactId>${starter}</artifactId>
+      <version>${release}</version>
+    </dependency>
+  </dependencies>
+</project>

@@ -1,0 +1,84 @@
+import { whyShutOut } from "../../../src/apps/agent/admin/readiness.ts";
+import { collectMeshFacts } from "../../../src/apps/control-plane/admin/mesh-facts.ts";
+import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
+import { FINDING_RULES } from "../../../src/diagnosis/catalogue.ts";
+import type { DataPlane } from "../../../src/proxy/data-plane.ts";
+import type { ServiceKey } from "../../../src/shared/core/names.ts";
+import { SIM_SERVICE_KEYS } from "../services.ts";
+import type { SimAgent } from "../sim-agent.ts";
+import type { SimulatedMesh } from "../world.ts";
+import type { SimFeature } from "./feature.ts";
+
+/** The findings of `weir check` that say that all requests to a service fail. */
+const FAILURE_RULES = FINDING_RULES.filter(({ id }) =>
+  ["nothing-registered", "service-empty", "service-without-endpoints"].includes(id),
+);
+
+/** Compares what `/ready` and `weir check` say with where the agents would send a request. */
+export const STATUS_FEATURE: SimFeature<never> = {
+  name: "status",
+  isIn: (seed) => seed % 3 === 1,
+  steps: {},
+  open(world) {
+    let seconds = 0;
+    world.eachSecond(() => {
+      for (const agent of world.agents) checkReadiness(world, agent);
+      if (++seconds % 3 === 0)
+        for (const { name, plane } of world.replicas)
+          if (plane !== undefined) checkFindings(world, name, plane);
+    });
+    return { actions: {} };
+  },
+};
+
+function canCall(plane: DataPlane, key: ServiceKey): boolean {
+  return (plane.table.entry(key)?.upstream.candidates.length ?? 0) > 0;
+}
+
+function checkReadiness(world: SimulatedMesh, { name, plane, check }: SimAgent): void {
+  if (plane === undefined) return;
+  const input = { watch: () => plane.connection, services: () => plane.table.entries() };
+  const isReady = plane.whyNotReady().length + whyShutOut(input).length === 0;
+  if (!isReady && SIM_SERVICE_KEYS.every((key) => canCall(plane, key)))
+    world.violate(`${name} is not ready, although it can call every service`);
+  // An agent is not to blame for a service that a replica, now or in the agent's previous run, has described as empty.
+  const isInformed = (key: ServiceKey): boolean =>
+    check?.hasReceived(key) === true || plane.table.entry(key)?.origin === "saved";
+  if (isReady && !SIM_SERVICE_KEYS.some((key) => canCall(plane, key) || isInformed(key)))
+    world.violate(`${name} is ready, although it knows no service`);
+}
+
+function checkFindings(world: SimulatedMesh, name: string, plane: ControlPlane): void {
+  plane.discovery.commit();
+  const facts = collectMeshFacts(plane, undefined);
+  const results = FAILURE_RULES.map((rule) => rule.find(facts, 0));
+  const subjects = results.flatMap((found) => found ?? []).map(({ subject }) => subject);
+  for (const key of SIM_SERVICE_KEYS) {
+    const view = plane.discovery.find(key);
+    const isSaidToFail = subjects.some(
+      (one) => one === "services" || one === key || `default/${one}` === key,
+    );
+    const isSaidToWork =
+      !isSaidToFail && !results.includes(undefined) && plane.registry.records.services.has(key);
+    for (const agent of world.agents) {
+      const entry = agent.plane?.table.entry(key);
+      const position = entry?.set.resumeToken();
+      // Only an agent that has this replica's latest list can agree with it.
+      if (
+        !agent.plane ||
+        position?.epoch !== plane.discovery.epoch ||
+        position.version !== view?.version
+      )
+        continue;
+      const works = entry?.upstream.candidates.some(({ endpoint }) =>
+        world.ledger.find(endpoint.registrationId)?.isRunning(),
+      );
+      if (isSaidToFail && works)
+        world.violate(
+          `${name} says that all requests to ${key} fail, but those of ${agent.name} succeed`,
+        );
+      if (isSaidToWork && !canCall(agent.plane, key) && !agent.isOld)
+        world.violate(`${name} finds no fault in ${key}, but ${agent.name} cannot call it`);
+    }
+  }
+}
