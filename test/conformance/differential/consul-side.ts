@@ -117,6 +117,7 @@ function normalizeResponse(value: unknown, without: readonly string[], key = "")
     (typeof inner === "object" && Object.keys(inner).length === 0);
   const isIgnored = ([name, inner]: [string, unknown]): boolean =>
     without.includes(name) ||
+    (name === "Output" && "CheckID" in value && value.CheckID === "serfHealth") ||
     (IGNORED.has(name) && (!name.endsWith("_ipv4") || typeof inner === "string"));
   const entries = Object.entries(value).filter((entry) => !isIgnored(entry));
   return Object.fromEntries(

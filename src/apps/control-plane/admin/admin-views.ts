@@ -125,7 +125,7 @@ export class AdminViews {
       softwareVersion,
       epoch: discovery.epoch,
       version: discovery.version,
-      isSettled: discovery.isSettled,
+      isSettled: discovery.isSettled && !discovery.awaitsContact,
       uptimeMs: nowMs - startedAtMs,
       nowMs,
       frozen: preservation
