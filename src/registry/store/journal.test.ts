@@ -24,3 +24,18 @@ test.each([0, 1, 2, 3])(
     expect(new Journal(folder).read().entries).toEqual([markAt(2), markAt(3)]);
   },
 );
+
+test("a segment ends although entries keep arriving", async () => {
+  const journal = new Journal(scratchFolder());
+  let isEnded = false;
+  const appendUntilEnded = async (): Promise<number> => {
+    let count = 0;
+    while (!isEnded && count < 100) await journal.append(markAt(++count));
+    return count;
+  };
+  const appending = appendUntilEnded();
+  await journal.startSegment();
+  isEnded = true;
+  expect(await appending).toBeLessThan(5);
+  await journal.close();
+});

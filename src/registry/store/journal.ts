@@ -21,6 +21,8 @@ interface Waiting {
   readonly reject: (error: MeshError) => void;
 }
 
+type SegmentEnd = (number: number) => void;
+
 /**
  * An on-disk journal of registry changes, in numbered segments. Entries that arrive while the disk is busy are written
  * and synced together. A new segment starts with each snapshot, and after each failed write, whose segment may end in
@@ -32,7 +34,8 @@ export class Journal {
   readonly #folder: string;
   #number: number;
   #file: FileHandle | undefined;
-  #waiting: Waiting[] = [];
+  /** The entries to write, in order. A function marks the end of a segment. */
+  #waiting: (Waiting | SegmentEnd)[] = [];
   #flushing: Promise<void> | undefined;
   #isClosed = false;
 
@@ -73,13 +76,12 @@ export class Journal {
    *
    * @returns the segment's number. Any later snapshot covers all segments up to that number.
    */
-  async startSegment(): Promise<number> {
-    while (this.#flushing !== undefined) await this.#flushing;
-    // An entry that arrives while the file closes opens the next segment, which the snapshot does not cover.
-    const last = this.#number;
+  startSegment(): Promise<number> {
     this.bytes = 0;
-    await this.#endSegment();
-    return last;
+    return new Promise((resolve) => {
+      this.#waiting.push(resolve);
+      this.#flushing ??= this.#flush();
+    });
   }
 
   /** Deletes the segments up to `number`, once a snapshot contains them. */
@@ -101,25 +103,32 @@ export class Journal {
     await this.#endSegment();
   }
 
-  /** Never rejects: a write failure rejects the entries of its batch. */
   async #flush(): Promise<void> {
     // Entries that are appended in one turn share one write.
     await undefined;
     while (this.#waiting.length > 0) {
-      const batch = this.#waiting;
-      this.#waiting = [];
-      try {
-        this.#file ??= await this.#openSegment();
-        await this.#file.writeFile(batch.map(({ line }) => line).join(""));
-        await this.#file.datasync();
-        for (const { resolve } of batch) resolve();
-      } catch (error) {
-        const failure = storageFailedError("write", this.#path(this.#number), error);
-        await this.#endSegment();
-        for (const { reject } of batch) reject(failure);
-      }
+      const endAt = this.#waiting.findIndex((one) => typeof one === "function");
+      const batch = this.#waiting.splice(0, endAt < 0 ? this.#waiting.length : endAt) as Waiting[];
+      if (batch.length > 0) await this.#write(batch);
+      if (endAt < 0) continue;
+      await this.#endSegment();
+      (this.#waiting.shift() as SegmentEnd)(this.#number);
     }
     this.#flushing = undefined;
+  }
+
+  /** Never rejects: a write failure rejects the entries of the batch. */
+  async #write(batch: readonly Waiting[]): Promise<void> {
+    try {
+      this.#file ??= await this.#openSegment();
+      await this.#file.writeFile(batch.map(({ line }) => line).join(""));
+      await this.#file.datasync();
+      for (const { resolve } of batch) resolve();
+    } catch (error) {
+      const failure = storageFailedError("write", this.#path(this.#number), error);
+      await this.#endSegment();
+      for (const { reject } of batch) reject(failure);
+    }
   }
 
   async #openSegment(): Promise<FileHandle> {
