@@ -173,6 +173,16 @@ function reportUnchanged(
 ): void {
   const { stateDir, output } = options;
   const ca = local.describe(stateDir);
+  const { trustDomain = ca.trustDomain, permissive, caCert, certificateTtl } = options;
+  if (trustDomain !== ca.trustDomain)
+    throw new UsageError(
+      `${stateDir} already has a CA for ${ca.trustDomain}, and a trust domain cannot be changed`,
+    );
+  // An operator may have changed these settings since, so a repeated command must neither fail nor reset them.
+  if ((permissive && ca.mode !== "permissive") || (caCert ?? certificateTtl) !== undefined)
+    context.terminal.say(
+      "the CA options and --permissive apply only to a new CA; change this one with `weir ca rotate` or `weir security`",
+    );
   const made = { isNew: false, ...ca, holder: "", operator: "", cluster };
   const lines = [
     `${stateDir} already belongs to the cluster ${cluster.name}, with a CA for ${ca.trustDomain}, ${ca.mode}; nothing was changed`,
