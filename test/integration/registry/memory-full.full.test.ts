@@ -44,7 +44,8 @@ test("a server that is nearly out of memory refuses additional instances, keeps 
   const register = (n: number) => promisify(client.register).call(client, requestOf(n));
   let [count, refusal] = [0, ""];
   await Promise.all(
-    Array.from({ length: 8 }, async () => {
+    // Each registration waits for the disk, and concurrent ones share a write.
+    Array.from({ length: 64 }, async () => {
       while (refusal === "")
         await register(count++).catch((error: Error) => {
           refusal = error.message;
