@@ -1,18 +1,11 @@
-import { whyShutOut } from "../../../src/apps/agent/admin/readiness.ts";
-import { collectMeshFacts } from "../../../src/apps/control-plane/admin/mesh-facts.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { FINDING_RULES } from "../../../src/diagnosis/catalogue.ts";
 import type { DataPlane } from "../../../src/proxy/data-plane.ts";
 import type { ServiceKey } from "../../../src/shared/core/names.ts";
 import { SIM_SERVICE_KEYS } from "../services.ts";
 import type { SimAgent } from "../sim-agent.ts";
 import type { SimulatedMesh } from "../world.ts";
 import type { SimFeature } from "./feature.ts";
-
-/** The findings of `weir check` that say that all requests to a service fail. */
-const FAILURE_RULES = FINDING_RULES.filter(({ id }) =>
-  ["nothing-registered", "service-empty", "service-without-endpoints"].includes(id),
-);
+import { reportedFailures, reportsReady } from "./sim-status.ts";
 
 /** Compares what `/ready` and `weir check` say with where the agents would send a request. */
 export const STATUS_FEATURE: SimFeature<never> = {
@@ -37,8 +30,7 @@ function canCall(plane: DataPlane, key: ServiceKey): boolean {
 
 function checkReadiness(world: SimulatedMesh, { name, plane, check }: SimAgent): void {
   if (plane === undefined) return;
-  const input = { watch: () => plane.connection, services: () => plane.table.entries() };
-  const isReady = plane.whyNotReady().length + whyShutOut(input).length === 0;
+  const isReady = reportsReady(plane);
   if (!isReady && SIM_SERVICE_KEYS.every((key) => canCall(plane, key)))
     world.violate(`${name} is not ready, although it can call every service`);
   // An agent is not to blame for a service that a replica, now or in the agent's previous run, has described as empty.
@@ -49,17 +41,13 @@ function checkReadiness(world: SimulatedMesh, { name, plane, check }: SimAgent):
 }
 
 function checkFindings(world: SimulatedMesh, name: string, plane: ControlPlane): void {
-  plane.discovery.commit();
-  const facts = collectMeshFacts(plane, undefined);
-  const results = FAILURE_RULES.map((rule) => rule.find(facts, 0));
-  const subjects = results.flatMap((found) => found ?? []).map(({ subject }) => subject);
+  const { subjects, isComplete } = reportedFailures(plane);
   for (const key of SIM_SERVICE_KEYS) {
     const view = plane.discovery.find(key);
     const isSaidToFail = subjects.some(
       (one) => one === "services" || one === key || `default/${one}` === key,
     );
-    const isSaidToWork =
-      !isSaidToFail && !results.includes(undefined) && plane.registry.records.services.has(key);
+    const isSaidToWork = !isSaidToFail && isComplete && plane.registry.records.services.has(key);
     for (const agent of world.agents) {
       const entry = agent.plane?.table.entry(key);
       const position = entry?.set.resumeToken();
