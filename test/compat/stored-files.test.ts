@@ -59,11 +59,11 @@ function server(stateDir: string, ...flags: string[]) {
 }
 
 async function serving(...fixtures: string[]) {
+  const listen = `127.0.0.1:${await freePort()}`;
   const [admin, consul] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
-  await server(copyFixturesToFolder(...fixtures), "--admin", admin, "--consul", consul).line(
-    /the control plane is up/,
-  );
-  return { admin, consul };
+  const ports = ["--listen", listen, "--admin", admin, "--consul", consul];
+  await server(copyFixturesToFolder(...fixtures), ...ports).line(/the control plane is up/);
+  return { listen, admin, consul };
 }
 
 async function get(address: string, path: string): Promise<unknown> {
@@ -159,6 +159,28 @@ describe("files written by earlier commits", () => {
       { id: "b", draining: true },
     ]);
     expect(JSON.stringify(await get(admin, `/policy${orders}`))).toContain("least_request");
+  });
+
+  test("a server restores the drain and the maintenance that commit 3d184d069 wrote, and tells them apart", async () => {
+    const names = readdirSync(fixturePath("3d184d069"));
+    const { listen, admin } = await serving(...names.map((name) => `3d184d069/${name}`));
+    async function maintenance(...args: string[]): Promise<string> {
+      const command = new WeirProcess(["maintenance", ...args, "--server", listen]);
+      expect(await command.exited).toBe(0);
+      return command.stdout;
+    }
+    async function draining(): Promise<string[]> {
+      const instances = (await get(admin, "/instances?service=billing")) as {
+        id: string;
+        draining: boolean;
+      }[];
+      return instances.filter((one) => one.draining).map(({ id }) => id);
+    }
+    expect(await draining()).toEqual(["alone", "drained", "on-machine"]);
+    expect(await maintenance("list")).toMatch(/alone.*moving.*127\.0\.0\.4.*kernel update/s);
+    await maintenance("end", "billing", "alone");
+    await maintenance("end", "127.0.0.4");
+    expect(await draining()).toEqual(["drained"]);
   });
 
   test.each([["4259898/consul", "4259898/snapshot"], ["cce5ef6/journal-00000001.log"]])(
