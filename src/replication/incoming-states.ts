@@ -3,7 +3,7 @@ import { hlcWallMs } from "../registry/core/hlc.ts";
 import { joinStates, type ProcessState } from "../registry/core/instance-state.ts";
 import type { Registry } from "../registry/core/registry.ts";
 import type { Clock } from "../shared/timing/clock.ts";
-import { expiredAsGuess, ForgottenRemovals } from "./core/forgotten-removals.ts";
+import { ForgottenRemovals } from "./core/forgotten-removals.ts";
 import type { StateEntry } from "./core/messages.ts";
 
 /** The maximum number of delayed future-dated entries. More means a badly wrong clock, so waiting is useless. */
@@ -98,7 +98,7 @@ export class IncomingStateMerger {
     const result = registry.merge(
       service,
       id,
-      expiredAsGuess(state, registry.hlc.tick(time.wallMs)),
+      this.forgotten.ended(state, registry.hlc.tick(time.wallMs)),
       time,
     );
     this.#written(entry);

@@ -1,5 +1,9 @@
+import type { ProcessState } from "../registry/core/instance-state.ts";
+import type { InstanceRecord } from "../registry/core/record.ts";
 import type { Registry } from "../registry/core/registry.ts";
 import { REPLICA_CAPABILITIES } from "../shared/core/capabilities.ts";
+import { CONSUL_NATIVE_PREFIX } from "../shared/core/consul-metadata.ts";
+import type { RemovalReason } from "../shared/core/endpoint.ts";
 import type { InstanceId, ServiceKey } from "../shared/core/names.ts";
 import { isPlausibleEpoch, type ReplicaRun } from "../shared/core/origin.ts";
 import type { Random } from "../shared/core/random.ts";
@@ -155,6 +159,12 @@ export class Replicator {
 
   written(service: ServiceKey, id: InstanceId): void {
     this.own.written(service, id);
+  }
+
+  removed({ instance }: InstanceRecord, reason: RemovalReason, process: ProcessState): void {
+    const isFinal = reason === "deregistered" || reason === "evicted";
+    if (isFinal && instance.native?.startsWith(CONSUL_NATIVE_PREFIX))
+      this.incoming.forgotten.keepEnd(process);
   }
 
   publish(): void {

@@ -1,7 +1,10 @@
-import type { InstanceState } from "../../registry/core/instance-state.ts";
+import type { InstanceState, ProcessState } from "../../registry/core/instance-state.ts";
 
 /** A replica that returns has been compared with every peer within this time. */
 const RETURN_MS = 120_000;
+
+/** About 5 MB. */
+const MAX_KEPT_ENDS = 10_000;
 
 interface Owner {
   /** The registration time of the owner's newest process that has arrived here. */
@@ -19,10 +22,28 @@ interface Owner {
 export class ForgottenRemovals {
   readonly #owners = new Map<string, Owner>();
   readonly #longAbsenceMs: number;
+  /** By registration id, oldest first. */
+  readonly #ends = new Map<string, ProcessState>();
 
   /** @param longAbsenceMs the time after which a tombstone may have been dropped */
   constructor(longAbsenceMs: number) {
     this.#longAbsenceMs = longAbsenceMs;
+  }
+
+  /** Keeps the end of a process whose owner would override a guess, because the owner renews the lease without a client. */
+  keepEnd(process: ProcessState): void {
+    this.#ends.set(process.registrationId, process);
+    const [oldest = ""] = this.#ends.size > MAX_KEPT_ENDS ? this.#ends.keys() : [];
+    this.#ends.delete(oldest);
+  }
+
+  /** Ends a state for good if its end was kept, and otherwise as a guess. */
+  ended(state: InstanceState, hlc: number): InstanceState {
+    const [newest, ...former] = state;
+    const kept = newest && this.#ends.get(newest.registrationId);
+    if (kept?.end === undefined || kept.firstHlc !== newest?.firstHlc)
+      return expiredAsGuess(state, hlc);
+    return [{ ...kept, end: { ...kept.end, hlc } }, ...former];
   }
 
   /** Takes note of a state from another replica. */
@@ -60,7 +81,7 @@ export class ForgottenRemovals {
 }
 
 /** Ends a state as another replica's guess, which an owner that is in contact with the client overrides. */
-export function expiredAsGuess(state: InstanceState, hlc: number): InstanceState {
+function expiredAsGuess(state: InstanceState, hlc: number): InstanceState {
   const [newest, ...former] = state;
   if (newest?.attachment === undefined) return state;
   const { instance, adoption } = newest.attachment;
