@@ -16,7 +16,10 @@ export function isTransient(error: unknown): error is MeshError {
 /** Combines the failures at all replicas into one error. Of repeated message parts, only the last copy is kept. */
 export function combineReplicaFailures(failures: readonly MeshError[]): MeshError {
   const { code = "UNREACHABLE" } = failures.find((one) => one.code !== "UNREACHABLE") ?? {};
-  const clauses = failures.flatMap(({ message }) => message.split("; "));
+  // Advice about an unreachable replica is wrong if another one has answered.
+  const clauses = failures.flatMap((one) =>
+    one.message.split("; ", one.code === "UNREACHABLE" && code !== "UNREACHABLE" ? 1 : undefined),
+  );
   const distinct = clauses.filter((clause, i) => clauses.lastIndexOf(clause) === i);
   const address = failures[0]?.detail.info?.["address"];
   return new MeshError(
