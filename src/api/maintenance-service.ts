@@ -1,6 +1,7 @@
 import type { DrainResult } from "../drains/core/drain-result.ts";
 import type { Maintenance } from "../gen/weir/v1/maintenance.ts";
 import type { LeaseKey } from "../registry/core/registry.ts";
+import type { ServiceKey } from "../shared/core/names.ts";
 import type { Principal } from "../shared/listener/authorizer.ts";
 
 /** A machine's address, or an instance id. */
@@ -33,8 +34,13 @@ export interface MaintenanceService {
     caller: Principal,
     target: MaintenanceTarget,
   ): Promise<{ readonly maintenance: Maintenance | undefined; readonly warnings: string[] }>;
+  /**
+   * Ends a record for another registry's call, which an instance or a boot script may make.
+   * @throws MeshError INVALID_ARGUMENT if `weir maintenance` has started the record
+   */
+  endFor(caller: Principal, target: MaintenanceTarget): Promise<void>;
   /** Oldest first. */
   list(caller: Principal): Maintenance[];
-  /** Returns the reason for a machine's maintenance, if it has one. */
-  reasonAt(machine: string): string | undefined;
+  /** Returns the reason for the node maintenance that Consul's API has started for a service on a machine, if any. */
+  nodeReasonOf(machine: string, service: ServiceKey): string | undefined;
 }

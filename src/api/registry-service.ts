@@ -98,6 +98,7 @@ export interface RegistryService {
   warningsFor(caller: Principal, record: InstanceRecord): RegistrationWarning[];
   /** See `ServedLists.reading`. A reader that may not see the target does not count. */
   reading(reader: ListReader, target: string): () => void;
+  isPassive(reader: ListReader): boolean;
   /** Checks a permission, for protocols that act on a registration without calling the other methods. */
   checkRight(caller: Principal, verb: PermissionVerb, target: ServiceKey | LeaseKey): void;
   /** Rejects a caller that has no permissions at all. */

@@ -2,6 +2,7 @@ import type { MaintenanceTarget } from "../gen/weir/v1/maintenance.ts";
 import { formatCountOf } from "../shared/core/counted.ts";
 import { formatDuration } from "../shared/core/duration-text.ts";
 import { quoteUntrusted } from "../shared/core/text.ts";
+import type { MeshFacts } from "./facts.ts";
 import { type DiagnosisRule, weirCommand } from "./rule.ts";
 import { cliServiceName } from "./service-name.ts";
 
@@ -14,12 +15,28 @@ export function maintenanceTargetText(target: MaintenanceTarget | undefined): st
   return machine || `${cliServiceName({ namespace, name: service })} ${instanceId}`;
 }
 
+/** Returns the command that returns a draining instance to service. */
+export function returnCommand(
+  facts: MeshFacts,
+  service: { readonly namespace: string; readonly name: string },
+  instanceId: string | undefined,
+): string {
+  const name = `${service.namespace}/${service.name}/${instanceId}`;
+  const record = facts.maintenance?.findLast(({ instances }) => instances.includes(name));
+  return weirCommand(
+    facts,
+    record
+      ? `maintenance end ${maintenanceTargetText(record.target)}`
+      : `undrain ${cliServiceName(service)} ${instanceId}`,
+  );
+}
+
 export const MAINTENANCE_RULES: readonly DiagnosisRule[] = [
   {
     id: "in-maintenance",
     severity: "info",
     title: "A machine or an instance is in maintenance; a warning after one day",
-    why: "Its instances receive no requests until an operator ends the maintenance, even after a restart.",
+    why: "Its instances stay drained until an operator ends the maintenance, even if they restart.",
     find: (facts) =>
       facts.maintenance?.map(({ target, startedAt, startedBy, reason, instanceCount }) => {
         const ageMs = Math.max(0, facts.wallMs - Number(startedAt));

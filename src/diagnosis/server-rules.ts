@@ -126,7 +126,7 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
     id: "no-state-directory",
     severity: "warning",
     title: "Registrations do not survive a restart of the control plane",
-    why: "After a restart, the registry is empty until the instances register again, and drains and evictions are lost.",
+    why: "After a restart, the registry is empty until the instances register again, and drains, maintenance and evictions are lost.",
     find: ofServer(({ stateDirectory, replicaId }) => {
       if (stateDirectory === undefined) return undefined;
       return violationIf(stateDirectory.path === "", () => ({

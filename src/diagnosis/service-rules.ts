@@ -6,6 +6,7 @@ import type { ServiceDefaults } from "../shared/core/instance.ts";
 import { KUBE_POD_KEY } from "../shared/core/kubernetes-metadata.ts";
 import { describeHealthCheck, findInstanceReport } from "../shared/core/status-report.ts";
 import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
+import { returnCommand } from "./maintenance-rules.ts";
 import { newInstanceFix } from "./new-instance-fix.ts";
 import { kubectlCommandFor } from "./pods.ts";
 import {
@@ -132,13 +133,13 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     id: "last-endpoint-draining",
     severity: "warning",
     title: "All usable instances of a service are draining",
-    why: "The draining instances still receive all requests because the service has no other instance, so their drains cannot complete.",
+    why: "The service has no other instance, so the drains cannot complete. Agents still use the draining instances, and clients of other registries find none.",
     find: ofInstances((service, facts) => {
       const usable = service.instances.filter(isUsable);
       const isWrong = usable.length > 0 && usable.every(({ isDraining }) => isDraining);
       return when(isWrong, () => ({
         what: `Every usable instance is draining: ${abbreviateList(instanceIdsOf(usable))}.`,
-        fix: `${weirCommand(facts, `undrain ${cliServiceName(service)} ${usable[0]?.instance.id}`)}    # or start another instance first`,
+        fix: `${returnCommand(facts, service, usable[0]?.instance.id)}    # or start another instance first`,
       }));
     }),
   },

@@ -110,6 +110,55 @@ test.each([
   expect(await drain(plane)).toBe(outcome);
 });
 
+test.each([
+  [[], ["b"]],
+  [["10.0.0.5"], ["a", "b"]],
+])(
+  "with the passive readers %j, Consul's unfiltered lists show %j during a drain",
+  async (passiveReaders, ids) => {
+    const readers = readerSettingsOf({ passiveReaders, readerCacheTimes: [] });
+    const { plane, clock } = start(["a", "b"], { readers });
+    const consul = Object.assign(new TestConsul(plane, clock), { caller });
+    await drain(plane);
+    expect((await consul.get("/v1/health/service/orders")).body).toMatchObject(
+      ids.map((ID) => ({ Service: { ID } })),
+    );
+    expect((await consul.get("/v1/catalog/service/orders")).body).toHaveLength(ids.length);
+  },
+);
+
+test("after a restart, a drain waits for readers of the offered APIs that have not come back yet", async () => {
+  const store = new MemoryStore();
+  const { clock } = start(["a", "b"], { store });
+  clock.advance(1_500);
+  await new Promise(setImmediate);
+  const readers = readerSettingsOf({
+    passiveReaders: [],
+    readerCacheTimes: [],
+    consul: "[::]:8500",
+  });
+  const plane = aControlPlane(clock, { store, readers, settleAfterMs: 0 });
+  await drain(plane);
+  clock.advance(30_000);
+  expect(await drain(plane)).toContain("in-flight 10");
+});
+
+test("a replica in a crash loop delays a drain by at most two cache times", async () => {
+  const cluster = new FakeCluster();
+  const [one] = ["one", "two", "three"].map((id) => cluster.replica(id)) as [ControlPlane];
+  await cluster.pass(10_000, 250);
+  register(one, ["a", "b"]);
+  read(one, "resolve");
+  const outcomes = [];
+  for (let run = 0; run < 5; run++) {
+    cluster.network.kill(run === 0 ? "three" : `three-${run - 1}`);
+    cluster.replica("three", `three-${run}`, { settleAfterMs: 0 });
+    await cluster.pass(6_000, 250);
+    outcomes.push((await drain(one, () => cluster.pass(100))).includes("in-flight"));
+  }
+  expect(outcomes).toEqual([true, true, true, false, false]);
+});
+
 test("after a restart, a reader may still have a list of the previous run", async () => {
   const store = new MemoryStore();
   const { clock } = start(["a", "b"], { store });

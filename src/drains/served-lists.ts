@@ -2,7 +2,8 @@ import type { Blocker, ListProtocol } from "../discovery/core/drain-state/blocke
 import type { ServiceView } from "../discovery/core/service-view.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { Follower } from "../discovery/follower.ts";
-import type { ServiceKey } from "../shared/core/names.ts";
+import type { Endpoint } from "../shared/core/endpoint.ts";
+import { DEFAULT_NAMESPACE, type ServiceKey } from "../shared/core/names.ts";
 import type { Principal } from "../shared/listener/authorizer.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import {
@@ -29,6 +30,8 @@ export interface ListReader {
 /** The operator's statements about the readers of lists. */
 export interface ReaderSettings {
   readonly cacheMs: Readonly<Partial<Record<ReaderKind, number>>>;
+  /** The kinds for which this replica listens. It assumes such readers at a replica whose record is lost. */
+  readonly offered: readonly ReaderKind[];
   /** Whether a reader sends no requests to the instances. */
   isPassive(reader: ListReader): boolean;
 }
@@ -52,6 +55,8 @@ export class ServedLists implements DrainCondition, Follower {
   /** The number of readers that are using the current list of a service or a namespace. */
   readonly #open = new Map<string, ByKind<number>>();
 
+  readonly #firstAskedAtMs = new WeakMap<Endpoint, number>();
+
   constructor(options: ServedListsOptions) {
     this.#options = options;
     options.discovery.follow(this);
@@ -62,7 +67,7 @@ export class ServedLists implements DrainCondition, Follower {
    * @param target the key of a service, or a namespace for all of its services
    */
   reading(reader: ListReader, target: string): () => void {
-    if (this.#options.readers?.isPassive(reader)) return () => undefined;
+    if (this.isPassive(reader)) return () => undefined;
     const { kind } = reader;
     const open = this.#open.get(target) ?? new Map<ReaderKind, number>();
     this.#open.set(target, open.set(kind, (open.get(kind) ?? 0) + 1));
@@ -73,6 +78,10 @@ export class ServedLists implements DrainCondition, Follower {
       if (open.size === 0) this.#open.delete(target);
       this.#add(kind, target, this.#options.discovery.version);
     };
+  }
+
+  isPassive(reader: ListReader): boolean {
+    return this.#options.readers?.isPassive(reader) ?? false;
   }
 
   changed({ key, namespace }: ServiceView): boolean {
@@ -110,25 +119,35 @@ export class ServedLists implements DrainCondition, Follower {
     histories: ByKind<ListHistory> | undefined,
     leaving: LeavingInstance,
   ): ListBlocker[] {
-    const { clock, replicaId: id, lostAgoMs } = this.#options;
-    const { view, instanceId, isReplaced } = leaving;
+    const { clock, replicaId: id, readers } = this.#options;
+    const { view, instanceId } = leaving;
     const outSince = view.unlistedSince(instanceId) ?? leaving.outSince;
     const endpoint = view.get(instanceId);
     const open = this.#open.get(target);
-    const kinds = new Set([...(histories?.keys() ?? []), ...(open?.keys() ?? [])]);
+    // Only Nacos and DNS have names for the services of other namespaces.
+    const assumed = (target === view.key ? [] : (readers?.offered ?? [])).filter(
+      (kind) =>
+        (target === DEFAULT_NAMESPACE || kind === "nacos" || kind === "dns") &&
+        this.#lostAgoMs(endpoint, kind) < this.#cacheMsOf(kind),
+    );
+    const kinds = new Set([...(histories?.keys() ?? []), ...(open?.keys() ?? []), ...assumed]);
     // The other registries' lists omit an instance that would refuse their clients.
-    if (endpoint !== undefined && !view.servesAnonymous(endpoint))
-      for (const kind of kinds) if (kind !== "dns" && kind !== "resolve") kinds.delete(kind);
-    return [...kinds].flatMap((kind): ListBlocker[] => {
+    const isListed = endpoint === undefined || view.servesAnonymous(endpoint);
+    const hasOther =
+      !view.refusesAnonymous ||
+      view.otherSince(instanceId, (one) => view.servesAnonymous(one)) !== undefined;
+    const counted = [...kinds].filter((kind) => isListed || listsAll(kind));
+    return counted.flatMap((kind): ListBlocker[] => {
+      const isReplaced = leaving.isReplaced && (hasOther || listsAll(kind));
       const protocol = PROTOCOL_OF_READER[kind];
       const history = histories?.get(kind) ?? new ListHistory();
       const agoMs = open?.has(kind) ? 0 : clock.nowMs() - history.lastAtMs;
-      if (agoMs >= MENTIONED_FOR_MS) return [];
+      if (agoMs >= MENTIONED_FOR_MS && !assumed.includes(kind)) return [];
       const waitMs = this.#cacheMsOf(kind);
       // This replica's readers may have had their previous list from a replica that has stopped since.
       const listedAgoMs = Math.min(
         clock.nowMs() - history.lastAtMsBefore(outSince),
-        lostAgoMs?.() ?? waitMs,
+        this.#lostAgoMs(endpoint, kind),
       );
       // A reader of a whole namespace need not call this service, so it lacks nothing once the instance has left its list.
       const isNeeded = (target === view.key ? agoMs : listedAgoMs) < waitMs;
@@ -138,6 +157,15 @@ export class ServedLists implements DrainCondition, Follower {
         return [{ id, cause: "list-cached", protocol, agoMs: listedAgoMs, waitMs }];
       return [{ id, cause: "list-unverified", protocol, agoMs }];
     });
+  }
+
+  /** A replica that stops long after a drain began has known of the drain. Without this limit, a crash loop would block it. */
+  #lostAgoMs(leaving: Endpoint | undefined, kind: ReaderKind): number {
+    const { clock, lostAgoMs } = this.#options;
+    const sinceMs = (leaving && this.#firstAskedAtMs.get(leaving)) ?? clock.nowMs();
+    if (leaving !== undefined) this.#firstAskedAtMs.set(leaving, sinceMs);
+    const leastMs = clock.nowMs() - sinceMs - this.#cacheMsOf(kind);
+    return Math.max(lostAgoMs?.() ?? Number.POSITIVE_INFINITY, leastMs);
   }
 
   #add(kind: ReaderKind, target: string, version: number): void {
@@ -160,6 +188,10 @@ export class ServedLists implements DrainCondition, Follower {
 }
 
 type ListBlocker = Extract<Blocker, { readonly protocol: ListProtocol }>;
+
+function listsAll(kind: ReaderKind): boolean {
+  return kind === "dns" || kind === "resolve";
+}
 
 function rankOf(one: ListBlocker): number {
   if (one.cause === "list-without-replacement") return Number.MAX_SAFE_INTEGER;

@@ -28,7 +28,7 @@ const PENDING_COLUMNS: readonly Column<DrainBlocker>[] = [
 export function deadlineOption(): Option {
   return new Option(
     "--deadline <duration>",
-    "maximum time to wait for agents to confirm the drain, up to 10m; 0 returns immediately. The default is extended until cached lists have expired",
+    "maximum time to wait for agents to confirm the drain, up to 10m; 0 reports the current state without waiting. The default is extended until cached lists have expired",
   )
     .argParser(parseDeadline)
     .default(DEFAULT_DEADLINE_MS, formatExactDuration(DEFAULT_DEADLINE_MS));

@@ -6,7 +6,7 @@ import type { ListProtocol } from "../../discovery/core/drain-state/blocker.ts";
  * - Spring Cloud LoadBalancer keeps any registry's list for 35 s (`LoadBalancerCacheProperties.ttl`), and Ribbon for 30 s.
  * - Eureka's clients fetch the registry every 30 s (`DefaultEurekaClientConfig.getRegistryFetchIntervalSeconds`).
  * - Spring Cloud Consul reads when its balancer's cache has expired, and Traefik every 15 s (`refreshInterval`).
- * - Nacos' clients receive a push, or poll within 10 s (`ServiceInfo.cacheMillis`).
+ * - Nacos' gRPC clients receive a push, and its HTTP clients poll at the interval that Weir names (`cacheMillis`).
  *
  * The other clients have no cache of a known duration. Their 9 s end before Docker kills a container.
  */

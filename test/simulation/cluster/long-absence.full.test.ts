@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { MAX_LOG_ENTRIES } from "../../../src/replication/core/change-log.ts";
+import { TestConsul } from "../../support/control-plane/consul-listener.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { aLeaseKey } from "../../support/registry/builders.ts";
 import { MemoryStore } from "../../support/registry/memory-store.ts";
@@ -113,7 +114,6 @@ test(
   PATIENCE,
   async () => {
     const { cluster, one, two, session, everListed, watch } = await threeWith();
-    // The replica itself renews such a lease, as for a Consul service.
     session.register({ ...aRegisterInput({ id: "removed" }), isProvisional: true });
     session.flush();
     await cluster.pass(2_000);
@@ -133,6 +133,34 @@ test(
       ["kept", "meanwhile"],
       ["kept", "meanwhile"],
     ]);
+  },
+);
+
+test.each([[{}], [{ Check: { TTL: "10s", Status: "passing" } }]])(
+  "a Consul service with %j stays deregistered after a long partition of its replica",
+  PATIENCE,
+  async (more) => {
+    const cluster = new FakeCluster();
+    const [one, two] = ["one", "two", "three"].map((id) => cluster.replica(id, id, SHORT)) as [
+      Plane,
+      Plane,
+    ];
+    await cluster.pass(3_000);
+    for (const ID of ["kept", "removed"])
+      await new TestConsul(one, cluster.clock).put("/v1/agent/service/register", {
+        Name: "orders",
+        ID,
+        Port: 80,
+        ...more,
+      });
+    await cluster.pass(3_000);
+    cluster.network.disconnect("one");
+    await two.replica.evict(aLeaseKey("removed"));
+    await cluster.pass(300_000, 500);
+    expect(two.replica.registry.tombstones.size).toBe(0);
+    cluster.network.connect("one");
+    await cluster.pass(40_000, 100);
+    expect([idsAt(one), idsAt(two)]).toEqual([["kept"], ["kept"]]);
   },
 );
 

@@ -38,6 +38,7 @@ export class RegistryAccess implements RegistryService {
   readonly replicaId: string;
   readonly knowledge: ReplicaKnowledge;
   readonly reading: RegistryService["reading"];
+  readonly isPassive: RegistryService["isPassive"];
   readonly maintenance: MaintenanceAccess;
   readonly #guard: Guard;
   readonly #replica: RegistryReplica;
@@ -65,6 +66,7 @@ export class RegistryAccess implements RegistryService {
         ? servedLists.reading(reader, target)
         : () => undefined;
     };
+    this.isPassive = (reader) => servedLists.isPassive(reader);
     this.#imports = regions.imports;
     this.#weights = weights;
     this.replicaId = replica.replicaId;

@@ -37,16 +37,21 @@ export const readerShape = {
   ),
 };
 
-export function readerSettingsOf({
-  passiveReaders,
-  readerCacheTimes,
-}: Record<keyof typeof readerShape, readonly string[]>): ReaderSettings {
+type ReaderConfig = Record<keyof typeof readerShape, readonly string[]> &
+  Partial<Record<"dns" | "consul" | "eureka" | "nacos" | "nacosHttp", string | undefined>>;
+
+export function readerSettingsOf(config: ReaderConfig): ReaderSettings {
+  const { passiveReaders, readerCacheTimes } = config;
+  const ports = { ...config, nacos: config.nacos ?? config.nacosHttp };
   const valuesOf = (key: string): string[] =>
     passiveReaders.flatMap((one) => (one.startsWith(key) ? one.slice(key.length) : []));
   const [callers, userAgents] = [valuesOf("caller="), valuesOf("user-agent=")];
   const isPassiveHost = compileHostPatterns(passiveReaders.filter(isNetwork));
   return {
     cacheMs: Object.fromEntries(readerCacheTimes.flatMap((one) => parseCacheTime(one) ?? [])),
+    offered: (["dns", "consul", "eureka", "nacos"] as const).filter(
+      (kind) => ports[kind] !== undefined,
+    ),
     isPassive({ caller, userAgent = "", forwardedFor = "" }) {
       if (passiveReaders.length === 0) return false;
       const host = forwardedFor.split(",", 1)[0]?.trim() || hostOf(caller.peer);

@@ -96,11 +96,11 @@ export class MaintenanceAccess implements MaintenanceService {
           override: { api, firstRegistered: instances[0]?.firstRegisteredHlc ?? 0 },
         },
       };
-    else if (own.length > 0 && !this.#guard.may(caller, "drain"))
-      record = {
-        name,
-        spec: { ...spec, services: [...new Set(own.map(({ service }) => service.key))] },
-      };
+    else {
+      const isLimited = own.length > 0 && !this.#guard.may(caller, "drain");
+      const services = [...new Set(own.map(({ service }) => service.key))];
+      record = { name, spec: { ...spec, isNodeMaintenance: true, ...(isLimited && { services }) } };
+    }
     this.#allow(caller, record.spec, "start");
     this.#checkSize(record, request);
     await this.#store(caller, record).catch((error: unknown) => {
@@ -139,14 +139,30 @@ export class MaintenanceAccess implements MaintenanceService {
     return { maintenance: stored[0] && toMaintenance(record, instances), warnings };
   }
 
+  async endFor(caller: Principal, target: MaintenanceTarget): Promise<void> {
+    const records = this.#records.naming(
+      typeof target === "string" ? normalisedHost(target) : target,
+    );
+    const { spec } = records.find((one) => !isOfAnotherApi(one.spec)) ?? {};
+    if (spec !== undefined) {
+      this.#allow(caller, spec, "end");
+      const message = `an operator has started this maintenance; \`weir maintenance end ${targetText(spec)}\` ends it`;
+      throw new MeshError("INVALID_ARGUMENT", message);
+    }
+    await this.end(caller, target);
+  }
+
   list(caller: Principal): Maintenance[] {
     this.#guard.allowAll(caller, "list");
     this.#parts.resources.checkWhole();
     return listMaintenance(this.#records);
   }
 
-  reasonAt(machine: string): string | undefined {
-    return this.#records.naming(normalisedHost(machine))[0]?.spec.reason;
+  nodeReasonOf(machine: string, service: ServiceKey): string | undefined {
+    return this.#records
+      .naming(normalisedHost(machine))
+      .find(({ spec }) => spec.isNodeMaintenance && (spec.services?.includes(service) ?? true))
+      ?.spec.reason;
   }
 
   /**
@@ -234,7 +250,8 @@ export class MaintenanceAccess implements MaintenanceService {
     const isInForce = this.#records.all().some((one) => one.name === name);
     return this.#records.change(name, caller.name, (former) => {
       if (former === undefined || (former.override !== undefined && !isInForce)) return spec;
-      const { services, override, ...kept } = former;
+      if (isOfAnotherApi(spec) && !isOfAnotherApi(former)) return former;
+      const { services, override, isNodeMaintenance, ...kept } = former;
       const addresses = [...new Set([...(former.addresses ?? []), ...(spec.addresses ?? [])])];
       return {
         ...kept,
@@ -243,6 +260,7 @@ export class MaintenanceAccess implements MaintenanceService {
         ...(services &&
           spec.services && { services: [...new Set([...services, ...spec.services])] }),
         ...(override && spec.override && { override }),
+        ...(isNodeMaintenance && spec.isNodeMaintenance && { isNodeMaintenance }),
       };
     });
   }
@@ -292,6 +310,10 @@ export class MaintenanceAccess implements MaintenanceService {
 }
 
 /** Returns a record's target as the arguments of `weir maintenance`. */
+function isOfAnotherApi({ override, isNodeMaintenance }: MaintenanceSpec): boolean {
+  return (override ?? isNodeMaintenance) !== undefined;
+}
+
 function targetText({ machine, service, instance }: MaintenanceSpec): string {
   return machine ?? `${service} ${instance}`;
 }

@@ -38,6 +38,10 @@ const schema = z
       .array(service)
       .optional()
       .meta({ description: "Limits a machine's record to these services. Default: all." }),
+    isNodeMaintenance: z.literal(true).optional().meta({
+      description:
+        "Set if Consul's API has started a machine's record, and then shows it as node maintenance.",
+    }),
     service: service
       .optional()
       .meta({ description: "The service of `instance`, as NAMESPACE/SERVICE." }),

@@ -121,6 +121,10 @@ export class MaintenanceRecords implements RegistryObserver {
     const request = { etag: "", isValidateOnly: false, requestId: "", changedBy };
     const { revision } = await this.#options.resources.update(MAINTENANCE, name, edit, request);
     this.review();
+    // The store is current now, so a higher revision in a decision stems from a store that has been replaced.
+    const record = this.#records.get(name);
+    for (const one of (record && this.instancesOf([record]).get(record)) ?? [])
+      if (!one.isDraining && this.#enforce(one, true)) this.#options.registry.publish();
     return revision.revision;
   }
 
@@ -154,10 +158,10 @@ export class MaintenanceRecords implements RegistryObserver {
   }
 
   /** @returns whether the instance's drain changed */
-  #enforce(record: InstanceRecord): boolean {
+  #enforce(record: InstanceRecord, isCurrent = false): boolean {
     const { registry, resources, clock } = this.#options;
     const { isDraining, maintenanceRevision } = record.process.decision;
-    if (record.isGone || (maintenanceRevision ?? 0) > this.#revision) return false;
+    if (record.isGone || (!isCurrent && (maintenanceRevision ?? 0) > this.#revision)) return false;
     const isCovered = this.covering(record.service.key, record.instance).length > 0;
     if (isCovered === isDraining || (isDraining && maintenanceRevision === undefined)) return false;
     if (!isCovered && !resources.isWhole) {

@@ -131,14 +131,14 @@ function consulAt(plane: ControlPlane, clock: FakeClock, name = "ana") {
   return {
     consul,
     put,
-    enter: () => put("service/register", { Name: "web", ID: "web-1", Port: 80 }),
+    enter: (Name = "web") => put("service/register", { Name, ID: `${Name}-1`, Port: 80 }),
   };
 }
 
 test("Consul's node maintenance outlasts a deregistration, and its service maintenance does not", async () => {
   const { plane, clock, maintenance } = mesh();
   const { consul, put, enter } = consulAt(plane, clock);
-  const restart = () => put("service/deregister/web-1").then(enter);
+  const restart = () => put("service/deregister/web-1").then(() => enter());
   await enter();
   await put("service/maintenance/web-1?enable=true&reason=deploy");
   expect(maintenance.list(operator)).toMatchObject([{ reason: "deploy", instanceCount: 1 }]);
@@ -191,6 +191,69 @@ test("a service's identity takes only its own service on a machine out, and cann
     signal,
   );
   expect([await put("maintenance?enable=false"), draining(plane)]).toEqual([403, ["a", "web-1"]]);
+});
+
+const WEB = { ...aLeaseKey("web-1"), service: "default/web" as never };
+
+test("node maintenance that an operator has ended marks neither a later drain nor a later service", async () => {
+  const clock = new FakeClock();
+  const plane = aControlPlane(clock);
+  const { consul, put, enter } = consulAt(plane, clock);
+  await enter("web");
+  await put("maintenance?enable=true");
+  await plane.access.maintenance.end(operator, MACHINE);
+  await plane.access.registry.drain(operator, WEB, 0, signal);
+  await enter("api");
+  expect(draining(plane)).toEqual(["web-1"]);
+  expect(JSON.stringify((await consul.get("/v1/health/state/any")).body)).not.toContain(
+    "_node_maintenance",
+  );
+});
+
+test("a service's node maintenance leaves the machine's earlier and later other services alone", async () => {
+  const { plane, clock } = aSecuredControlPlane("permissive");
+  const web = consulAt(plane, clock, "default/web");
+  await consulAt(plane, clock, "default/early").enter("early");
+  await web.enter("web");
+  expect(await web.put("maintenance?enable=true")).toBe(200);
+  await consulAt(plane, clock, "default/late").enter("late");
+  expect(draining(plane)).toEqual(["web-1"]);
+  expect(await web.put("maintenance?enable=false")).toBe(200);
+  expect(draining(plane)).toEqual([]);
+});
+
+test.each([
+  ["maintenance", MACHINE],
+  ["service/maintenance/web-1", WEB],
+])("Consul's %s neither changes nor ends an operator's record", async (path, target) => {
+  const clock = new FakeClock();
+  const plane = aControlPlane(clock);
+  const { put, enter } = consulAt(plane, clock);
+  await enter("web");
+  await start(plane, target, { reason: "kernel" });
+  expect([
+    await put(`${path}?enable=true&reason=script`),
+    await put(`${path}?enable=false`),
+  ]).toEqual([200, 400]);
+  expect(
+    await put("service/register?replace-existing-checks", { Name: "web", ID: "web-1", Port: 80 }),
+  ).toBe(200);
+  expect(plane.access.maintenance.list(operator)).toMatchObject([{ reason: "kernel" }]);
+  expect(draining(plane)).toEqual(["web-1"]);
+});
+
+test("maintenance starts after the resource store was replaced by one with lower revisions", async () => {
+  const store = new MemoryStore();
+  const { plane, clock, maintenance } = mesh({ store });
+  await start(plane, MACHINE);
+  await maintenance.end(operator, MACHINE);
+  for (let seconds = 0; seconds < 6; seconds++) {
+    clock.advance(1_000);
+    await new Promise(setImmediate);
+  }
+  const restarted = aControlPlane(clock, { store });
+  await start(restarted, MACHINE);
+  expect(draining(restarted)).toEqual(["a"]);
 });
 
 test("a Eureka override is listed as maintenance, and ends with a deregistration as in Eureka", async () => {

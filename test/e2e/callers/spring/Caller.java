@@ -25,8 +25,6 @@ public class Caller {
                 "eureka.client.register-with-eureka=false",
                 "spring.cloud.consul.host=" + registry.getHost(),
                 "spring.cloud.consul.port=" + registry.getPort(),
-                // By default, Spring also calls the instances whose Consul checks fail.
-                "spring.cloud.consul.discovery.query-passing=true",
                 "spring.cloud.nacos.discovery.server-addr=" + registry.getAuthority())
             .run();
     var balancer = context.getBean(LoadBalancerClient.class);

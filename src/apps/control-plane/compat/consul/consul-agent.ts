@@ -127,7 +127,10 @@ export class ConsulAgent {
       await this.#options.records.save(former.record).catch(() => undefined);
     }
     if (isWhole && registration.maintenance !== undefined)
-      await this.setMaintenance(sender, definition.id, undefined);
+      await this.setMaintenance(sender, definition.id, undefined).catch((error: unknown) => {
+        // The registration is valid, although it cannot end an operator's maintenance.
+        if (!(error instanceof MeshError) || error.code !== "INVALID_ARGUMENT") throw error;
+      });
     if (
       former !== undefined &&
       !former.record.isGone &&
@@ -172,7 +175,8 @@ export class ConsulAgent {
       });
     else if (
       found?.registration.nodeMaintenance !== undefined &&
-      this.#options.registry.maintenance.reasonAt(found.registration.machine) !== undefined
+      this.#options.registry.maintenance.nodeReasonOf(found.registration.machine, lease.service) !==
+        undefined
     )
       await this.#setDraining(sender, lease, false);
   }
@@ -180,7 +184,7 @@ export class ConsulAgent {
   async setNodeMaintenance(sender: ConsulRequestSender, reason: string | undefined): Promise<void> {
     const { maintenance } = this.#options.registry;
     const { caller, origin } = sender;
-    if (reason === undefined) await maintenance.end(caller, origin.address);
+    if (reason === undefined) await maintenance.endFor(caller, origin.address);
     else
       await maintenance
         .startFor("Consul", caller, { target: origin.address, reason, allowsEmpty: origin.isNamed })
@@ -193,7 +197,8 @@ export class ConsulAgent {
           );
         });
     const changed = this.ofMachine(sender).filter(
-      ({ registration }) => (registration.nodeMaintenance ?? reason) !== undefined,
+      ({ record, registration }) =>
+        (registration.nodeMaintenance ?? reason) !== undefined && this.#mayDrain(sender, record),
     );
     await Promise.all(
       changed.map((found) => this.#maintain(sender, found, { nodeMaintenance: reason })),
@@ -312,7 +317,16 @@ export class ConsulAgent {
     const { registry } = this.#options;
     await (isDraining
       ? registry.drain(caller, lease, 0, signal)
-      : registry.maintenance.end(caller, lease));
+      : registry.maintenance.endFor(caller, lease));
+  }
+
+  #mayDrain({ caller }: ConsulRequestSender, record: InstanceRecord): boolean {
+    try {
+      this.#options.registry.checkRight(caller, "drain", leaseOf(record));
+      return true;
+    } catch {
+      return false;
+    }
   }
 
   #mayReplace({ caller }: ConsulRequestSender, { record }: ConsulServiceRecord): void {
@@ -327,10 +341,15 @@ export class ConsulAgent {
   ): Maintenance {
     if (former !== undefined) return maintenanceIn(former);
     if (next.node) return {};
+    const service = this.#serviceOf(next.definition, undefined);
+    const reason = this.#options.registry.maintenance.nodeReasonOf(origin.address, service);
     // Only the machine's other services know of maintenance that could not be stored.
     const sibling = this.#serviceManager.index.first("machine", origin.address);
-    const reason = this.#options.registry.maintenance.reasonAt(origin.address);
-    return { nodeMaintenance: reason ?? (sibling && maintenanceIn(sibling).nodeMaintenance) };
+    const { maintenanceRevision, drainedAtMs } = sibling?.record.process.decision ?? {};
+    const isUnstored = sibling !== undefined && (maintenanceRevision ?? drainedAtMs) === undefined;
+    return {
+      nodeMaintenance: reason ?? (isUnstored ? maintenanceIn(sibling).nodeMaintenance : undefined),
+    };
   }
 
   /** Detects an identical re-registration, and treats it as a heartbeat that does not restart the checks. */

@@ -124,6 +124,16 @@ export function findByConsulName(
     : all;
 }
 
+/**
+ * Consul lists an instance in its maintenance mode as critical. Any other drain stands for a deregistration, because clients
+ * such as Spring Cloud Consul ignore the checks by default.
+ */
+export function isListedForCallers({ endpoint }: ServiceEndpointEntry): boolean {
+  if (endpoint.state !== "draining") return true;
+  const registration = decodeConsulNative(endpoint.native);
+  return (registration?.maintenance ?? registration?.nodeMaintenance) !== undefined;
+}
+
 export function jsonBuffer(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value));
 }

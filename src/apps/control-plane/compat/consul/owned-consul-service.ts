@@ -29,7 +29,7 @@ export class OwnedConsulService {
   takenAtMs: number | undefined;
   /** Whether a check's output has changed since the record was last written. */
   hasNewOutput = false;
-  readonly #registration: ConsulRegistration;
+  #registration: ConsulRegistration;
   readonly #machine: MachineCheck | undefined;
 
   /** @throws MeshError INVALID_ARGUMENT for too many checks */
@@ -62,6 +62,14 @@ export class OwnedConsulService {
     if (this.#machine !== undefined) results.push([MACHINE_CHECK_ID, this.#machine.result]);
     const callerServices = callerServicesToSave(this.caller);
     return { ...this.#registration, caller: this.caller.name, callerServices, results };
+  }
+
+  /** @returns whether the registration had a reason for maintenance */
+  forgetMaintenance(): boolean {
+    const { maintenance, nodeMaintenance, ...rest } = this.#registration;
+    if ((maintenance ?? nodeMaintenance) === undefined) return false;
+    this.#registration = rest;
+    return true;
   }
 
   /** @param isTakenOver whether the service is part of a bulk takeover from an earlier run or another replica */

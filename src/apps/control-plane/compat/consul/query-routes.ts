@@ -26,7 +26,13 @@ import {
   toConsulInstance,
   toHealthEntry,
 } from "./consul-views.ts";
-import { CatalogIndexes, findByConsulName, jsonBuffer, ServiceTagsResponse } from "./lists.ts";
+import {
+  CatalogIndexes,
+  findByConsulName,
+  isListedForCallers,
+  jsonBuffer,
+  ServiceTagsResponse,
+} from "./lists.ts";
 import { callerMachineOf } from "./machines.ts";
 import { QueryFilters } from "./query-filters.ts";
 
@@ -48,8 +54,13 @@ export function queryRoutes(
     (request, name) => {
       const selection = new QueryFilters(request.query, options);
       const entries = selection.entries(entriesOf, entriesOf !== serviceCheckEntries);
+      // A list of checks has no addresses.
+      const isCaller = entriesOf !== serviceCheckEntries && !registry.isPassive(readerOf(request));
       const make = (views: readonly ServiceView[]) => {
-        const all = [...(name === "consul" ? servers() : []), ...findByConsulName(views, name)];
+        const found = findByConsulName(views, name).filter(
+          (one) => !isCaller || isListedForCallers(one),
+        );
+        const all = [...(name === "consul" ? servers() : []), ...found];
         return buildJsonArray(
           all,
           (one) => entries("view" in one ? toConsulInstance(one, true) : one),
@@ -57,9 +68,10 @@ export function queryRoutes(
         );
       };
       const answer = () =>
-        answers.answer(request, selection.key, { since: answers.ofService(name, make) });
-      // A list of checks has no addresses.
-      if (entriesOf === serviceCheckEntries) return answer();
+        answers.answer(request, `${isCaller} ${selection.key}`, {
+          since: answers.ofService(name, make),
+        });
+      if (!isCaller) return answer();
       return whileReading(
         readingServices(registry, readerOf(request), consulNameToServiceKeys(name)),
         answer,

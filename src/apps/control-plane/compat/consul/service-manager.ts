@@ -76,7 +76,11 @@ export class ConsulServiceManager {
       for (const record of service.records.values()) this.index.update(record);
     }
     records.observe({
-      upserted: (record) => this.#upserted(record),
+      upserted: (record, former) => {
+        this.#upserted(record);
+        if (former === "draining" && !record.isDraining)
+          queueMicrotask(() => this.#undrained(record));
+      },
       removed: (record, reason) => this.#removed(record, reason),
       handedOver: (record) => this.#drop(record),
     });
@@ -186,6 +190,12 @@ export class ConsulServiceManager {
       const registration = this.#kept.has(record) ? undefined : this.index.registrationOf(record);
       if (registration !== undefined && record.isOwn) this.takeOver(registration, leaseOf(record));
     });
+  }
+
+  /** A reason that outlasted its maintenance would mark a later drain, and Fabio would then skip the whole node. */
+  #undrained(record: InstanceRecord): void {
+    const kept = record.isDraining ? undefined : this.#kept.get(record);
+    if (kept?.forgetMaintenance()) this.#rewrite(kept);
   }
 
   #beat(): void {

@@ -107,7 +107,7 @@ async function removeOverride(
   // For an unknown instance, the undrain reports why it is unknown.
   if (registry.holderOf(lease.service, lease.instanceId) === undefined)
     await registry.undrain(caller, lease);
-  await registry.maintenance.end(caller, lease);
+  await registry.maintenance.endFor(caller, lease);
   return DONE;
 }
 

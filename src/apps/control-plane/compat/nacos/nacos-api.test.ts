@@ -11,6 +11,7 @@ import type { ControlPlane } from "../../start.ts";
 import { nacosApi } from "./nacos-api.ts";
 import { nacosHttpApi } from "./nacos-http.ts";
 import type { NacosApi, NacosConnection, NacosMessage } from "./nacos-service.ts";
+import { NacosSubscriptions } from "./subscriptions.ts";
 
 const CALLER = { name: "anonymous", peer: "10.0.0.7:40000" };
 
@@ -326,4 +327,17 @@ test("Nacos clients receive the instance weight that an operator has set", async
   const instanceId = endpoints()[0]?.id ?? "";
   await plane.access.weights.set(CALLER, { ...names, instanceId, weight: 250 });
   expect(await hosts()).toMatchObject([{ weight: 2.5 }]);
+});
+
+test("a client that closes during its subscription does not stay a reader", async () => {
+  plane.replica.register(aRegisterInput({ id: "a", leaseMs: 300_000 }));
+  const sink = { send: async () => undefined, fail: () => undefined };
+  const subscriptions = new NacosSubscriptions(plane.access.registry, clock, CALLER, sink);
+  const wanted = { namespace: "", groupName: "DEFAULT_GROUP", serviceName: "orders", clusters: "" };
+  const subscribing = subscriptions.subscribe(wanted);
+  subscriptions.closed();
+  await subscribing;
+  clock.advance(50_000);
+  const { outcome } = await plane.replica.drain(aLeaseKey("a"), 0, new AbortController().signal);
+  expect(outcome).toBe("safe");
 });

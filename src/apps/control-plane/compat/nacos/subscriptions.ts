@@ -22,6 +22,7 @@ export class NacosSubscriptions {
   readonly #open = new Map<string, AbortController>();
   #lastMs = 0;
   #pushes = 0;
+  #isClosed = false;
 
   constructor(registry: RegistryService, clock: Clock, caller: Principal, sink: NacosSink) {
     this.#registry = registry;
@@ -46,7 +47,7 @@ export class NacosSubscriptions {
       });
     }
     const info = await this.query(wanted);
-    if (!this.#open.has(key)) {
+    if (!this.#open.has(key) && !this.#isClosed) {
       const controller = new AbortController();
       this.#open.set(key, controller);
       const endReading = this.#reading(wanted);
@@ -63,6 +64,7 @@ export class NacosSubscriptions {
   }
 
   closed(): void {
+    this.#isClosed = true;
     for (const controller of this.#open.values()) controller.abort();
   }
 
