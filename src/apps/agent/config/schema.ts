@@ -25,10 +25,11 @@ import {
 import { hostPartOfId } from "../../../shared/core/names.ts";
 import { MAX_RESTART_HOLD_MS } from "../../../shared/core/restart-hold.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../../shared/core/signals.ts";
-import { DEFAULT_DRAIN_DEADLINE_MS } from "../runtime/settings.ts";
 import { traceFields } from "./traces.ts";
 
 const MAX_WORKERS = 64;
+
+export const DEFAULT_DRAIN_DEADLINE_MS = 20_000;
 
 /** Networks, as a list or separated by commas. */
 const networks = wordsField.pipe(z.array(networkField));

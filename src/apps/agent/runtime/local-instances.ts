@@ -33,6 +33,7 @@ import type { Log } from "../../../shared/log/log.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import { whyNotServing } from "../admin/readiness.ts";
+import { DEFAULT_DRAIN_DEADLINE_MS } from "../config/schema.ts";
 import type { ConfigChange } from "./change.ts";
 import { diffInstances } from "./instance-changes.ts";
 import {
@@ -41,7 +42,7 @@ import {
   type SetupCheckDependencies,
 } from "./instance-review.ts";
 import { ListenerSet } from "./listener-set.ts";
-import { DEFAULT_DRAIN_DEADLINE_MS, type ProxyConfig } from "./settings.ts";
+import type { ProxyConfig } from "./settings.ts";
 
 /**
  * The maximum time that a removed instance keeps its traffic while the instances that the same reload added are

@@ -67,5 +67,3 @@ function isSet({ sources }: ProxyConfig, name: string): boolean {
 export function isDefaultSetting({ sources }: ProxyConfig, name: string): boolean {
   return sources.some((one) => one.name === name && one.source === "default");
 }
-
-export const DEFAULT_DRAIN_DEADLINE_MS = 20_000;
