@@ -82,6 +82,7 @@ function clientOf(path: string): { readonly client: Client; readonly method: str
     "resource",
     "backup",
     "gateway",
+    "maintenance",
     "region",
     "route",
     "tap",
