@@ -91,6 +91,7 @@ export class EndpointScorer {
       load.unanswered = Math.min(load.unanswered, load.inFlight);
     } else {
       load.unanswered = 0;
+      if (outcome === "success" && isInErrorRow(load)) this.#endSharedOutage();
       if (outcome === "failure") {
         load.failuresInARow += 1;
         load.failedAtMs = nowMs;
@@ -112,6 +113,12 @@ export class EndpointScorer {
     load.errors.count = Math.min(1, load.errors.count);
     load.errorsInARow = Math.min(HARMLESS_ROW, load.errorsInARow);
     this.#score(load);
+  }
+
+  /** Errors that all endpoints had say nothing about one of them. Otherwise the first to succeed would keep all requests. */
+  #endSharedOutage(): void {
+    if (this.#candidates.every(isInErrorRow))
+      for (const one of this.#candidates) this.discountOutage(one);
   }
 
   #isSlow({ logTimes }: EndpointLoad, outcome: AttemptOutcome, ms: number): boolean {
@@ -188,6 +195,10 @@ export class EndpointScorer {
     if (!isUnusual || load.errorsInARow <= HARMLESS_ROW) return;
     load.reliability *= Math.max(MIN_ROW_FACTOR, HARMLESS_ROW / load.errorsInARow);
   }
+}
+
+function isInErrorRow({ errorsInARow }: EndpointLoad): boolean {
+  return errorsInARow >= HARMLESS_ROW;
 }
 
 function speedOf(slower: number, samples: number): number {

@@ -7,6 +7,7 @@ import type { LabelSubset } from "../../routing/core/label-subset.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
 import type { Detour } from "../health/core/detour.ts";
 import type { ServiceHealth } from "../health/core/service-health.ts";
+import { REQUESTS_PER_TRIAL } from "../health/core/trials.ts";
 import type { BackupMoves } from "./backup-moves.ts";
 import type { EndpointBalancer } from "./endpoint-choice.ts";
 import type { ServiceSettings } from "./service-settings.ts";
@@ -179,7 +180,7 @@ export class Diversions {
     );
     if (!isUntried) return false;
     this.#provokedAtMs = nowMs;
-    this.#service.health.trials.waiveWait();
+    this.#service.health.trials.requests = REQUESTS_PER_TRIAL;
     return true;
   }
 }

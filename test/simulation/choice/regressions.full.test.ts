@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { PROPERTY_SEED } from "../../support/harness/property-seed.ts";
-import { judgeScenario } from "./judge.ts";
+import { judgeScenario, judgeSeed } from "./judge.ts";
 import { CHOICE_REGRESSIONS, PLAIN_SCENARIO } from "./regressions.ts";
 
 /** The rarest bug shows with one seed in 70, so a miss is less likely than one in a billion. */
@@ -18,4 +18,15 @@ test.each(Object.entries(CHOICE_REGRESSIONS))("%s", async (_name, regression) =>
   expect.fail(
     `The scenario passes without its rule, with ${MAX_SEEDS} seeds from ${PROPERTY_SEED}.`,
   );
+});
+
+test.each([
+  [1414395010, "an equal instance gets requests again after an outage of all instances"],
+  [500012676, "the first instance to recover from a shared outage does not keep all requests"],
+  [187215124, "errors that peers had before an ejection do not count as their overload"],
+  [500014376, "an instance is not skipped in favour of peers that fail too"],
+  [500007336, "one client with several hashed paths is one client"],
+  [500011227, "replies on pooled connections shorten a silence that is noticed later"],
+])("seed %d: %s", async (seed) => {
+  expect(Object.values((await judgeSeed(seed)).verdict.findings).filter(Boolean)).toEqual([]);
 });

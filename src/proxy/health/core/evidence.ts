@@ -6,7 +6,7 @@ import { MAX_EXAMINED, meanFailureRates } from "../../../balancing/core/outlier-
 import { INSTANT_MS } from "./attempt-result.ts";
 import { FailureRun } from "./failure-run.ts";
 import { type Operation, Operations } from "./operations.ts";
-import { hashedClientOf, type OutboundRequest } from "./request-kind.ts";
+import { type OutboundRequest, originOf } from "./request-kind.ts";
 import { SEVERAL } from "./tally.ts";
 
 export interface OpenAttempt {
@@ -52,15 +52,14 @@ export class Evidence {
 
   /** Makes the endpoint's runs cover requests like this one. */
   include(load: EndpointLoad, request: OutboundRequest): void {
-    const operation = this.operations.add(request).own;
-    const client = hashedClientOf(request, this.service.settings);
-    this.runs.get(load)?.include(operation, client);
-    this.sharedRuns.get(load.endpoint.priority)?.include(operation, client);
+    const { own } = this.operations.add(request);
+    for (const run of [this.runs.get(load), this.sharedRuns.get(load.endpoint.priority)])
+      run?.include(own, ...originOf(request, this.service.settings));
   }
 
   covers(load: EndpointLoad, request: OutboundRequest): boolean {
-    const client = hashedClientOf(request, this.service.settings);
-    return this.runs.get(load)?.covers(this.operations.find(request), client) !== false;
+    const origin = originOf(request, this.service.settings);
+    return this.runs.get(load)?.covers(this.operations.find(request), ...origin) !== false;
   }
 
   answered(load: EndpointLoad, request: OutboundRequest, beganAtMs: number, atMs: number): void {

@@ -8,12 +8,11 @@ export class FailureRun extends Tally {
   readonly beganAtMs: number;
   /** The longest time that a client has waited in vain; 0 if none has. */
   longestWaitMs = 0;
-  /** The bytes that each instance had sent on its established connections at the latest review. */
-  readonly repliedBytes = new Map<object, number>();
   /** Whether the run is more than one page that may always have been broken. */
   isBroad: boolean;
   readonly #usualRate: number;
   readonly #operations = new Set<Operation>();
+  readonly #keys = new Tally();
   #hasWrite = false;
   #errors: [failures: number, sinceMs: number] = [0, 0];
 
@@ -40,17 +39,19 @@ export class FailureRun extends Tally {
     super.add(cause, askedAtMs, nowMs);
   }
 
-  include(operation: Operation, client: number): void {
+  include(operation: Operation, client: number, key: number): void {
     if (this.#operations.size < SEVERAL) this.#operations.add(operation);
     this.addClient(client);
+    this.#keys.addClient(key);
     this.#hasWrite ||= operation.isWrite;
     this.isBroad ||= operation.successes > 0 || this.#operations.size === SEVERAL;
   }
 
   /** Whether the run is evidence that such a request would fail. */
-  covers(operation: Operation, client: number): boolean {
+  covers(operation: Operation, client: number, key: number): boolean {
     const isPresumed = this.#operations.size === SEVERAL && (this.#hasWrite || !operation.isWrite);
-    return (isPresumed || this.#operations.has(operation)) && this.hasClient(client);
+    const isKnown = this.hasClient(client) && this.#keys.hasClient(key);
+    return isKnown && (isPresumed || this.#operations.has(operation));
   }
 
   /** Whether the run justifies leaving a priority. @param peerRate the failure rate of equal instances */

@@ -39,23 +39,20 @@ export function isRepeatable(request: OutboundRequest): boolean {
 }
 
 /** @param session the field of the session token, which is left out, because it changes whenever a client moves */
-export function clientOf(request: OutboundRequest, session = "", hashKey = ""): number {
-  const own = session.startsWith("cookie:") ? session.slice("cookie:".length) : undefined;
+export function clientOf(request: OutboundRequest, session = ""): number {
   const isToken = (pair: string): boolean =>
-    own !== undefined && (pair.startsWith(`${own}=`) || pair.startsWith(`${own}.`));
+    [`${session}=`, `${session}.`].some((start) => `cookie:${pair}`.startsWith(start));
   const cookies = request
     .header("cookie")
     .split(/[;,] */)
     .filter((pair) => pair !== "" && !isToken(pair));
   const headers = CLIENT_HEADERS.map((name) => request.header(name));
-  return hash32([request.clientAddress, request.key, hashKey, ...headers, ...cookies].join());
+  return hash32([request.clientAddress, request.key, ...headers, ...cookies].join());
 }
 
-/** Like `clientOf`, but keys that a hashing policy tells apart are different clients. */
-export function hashedClientOf(
-  request: OutboundRequest,
-  { hashOn = "ip", session }: BalancingConfig,
-): number {
+/** Returns the client, and the key by which a hashing policy tells requests apart. */
+export function originOf(request: OutboundRequest, settings: BalancingConfig): [number, number] {
+  const { hashOn = "ip", session } = settings;
   const key = hashOn === "path" ? withoutQuery(request.path) : headerOrCookieValue(request, hashOn);
-  return clientOf(request, session, key);
+  return [clientOf(request, session), hash32(key)];
 }

@@ -16,10 +16,9 @@ import {
 import { INSTANT_MS } from "./attempt-result.ts";
 import type { BackupResult } from "./backup-record.ts";
 import { Evidence, type EvidenceSource, type OpenAttempt } from "./evidence.ts";
-import type { FailureRun } from "./failure-run.ts";
 import type { OutboundRequest } from "./request-kind.ts";
 import { HICCUP_MS, PATIENCE_MS } from "./tally.ts";
-import { Trials } from "./trials.ts";
+import { REQUESTS_PER_TRIAL, Trials } from "./trials.ts";
 
 /** Skipping a larger share of the endpoints needs stronger evidence. Source: Envoy, `max_ejection_percent`. */
 const USUAL_SHARE = 0.1;
@@ -56,6 +55,8 @@ export class ServiceHealth {
   #strainedSinceMs = Number.POSITIVE_INFINITY;
   #overloadedAtMs = Number.NEGATIVE_INFINITY;
   #isTcp = false;
+  /** The latest sample of the bytes that each instance has sent on its established connections. */
+  readonly #replied = new WeakMap<EndpointLoad, [bytes: number, atMs: number]>();
   #reviewAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(service: Service) {
@@ -82,12 +83,14 @@ export class ServiceHealth {
 
   /** Call before the attempt counts as in flight. */
   began(load: EndpointLoad, attempt: JudgedAttempt, nowMs: number): void {
+    this.#isTcp = attempt.request.traffic === "tcp";
     const isEjected = load.health.cause !== undefined;
     if (!isEjected) this.trials.requests += 1;
     if (isEjected ? this.trials.began(load, attempt.request, nowMs) : load.isUnproven)
       this.#apply([load], { type: "trial-began" }, nowMs);
     if (load.inFlight === 0 || load.answeredAtMs >= load.askedAtMs) load.askedAtMs = nowMs;
     const isSilent = nowMs - load.askedAtMs >= MOMENT_MS && this.isJudged(load);
+    if (isSilent) this.#noteReplies(load, nowMs);
     if (isSilent && this.evidence.watch(load, attempt, nowMs)) this.judge(load, attempt, nowMs);
   }
 
@@ -115,6 +118,7 @@ export class ServiceHealth {
     nowMs: number,
   ): void {
     if (!this.isJudged(load)) return;
+    this.#noteReplies(load, nowMs);
     const runs = this.evidence.failed(load, cause, beganAtMs, nowMs);
     for (const run of cause === "silence" ? runs : []) {
       // A fixed pool of clients sends all of its requests at one moment, and then waits.
@@ -131,7 +135,6 @@ export class ServiceHealth {
   judge(load: EndpointLoad, attempt: JudgedAttempt, nowMs: number): void {
     const run = this.evidence.runs.get(load);
     if (run === undefined || load.health.state === "failed" || !this.isJudged(load)) return;
-    this.#isTcp = attempt.request.traffic === "tcp";
     if (this.#failsPriority(load.endpoint.priority, attempt, nowMs)) return;
     if (this.#endsHarmfulEjections(load, nowMs)) return;
     const isStreak = load.failureStreak >= OUTLIER_FAILURE_STREAK && load.health === SERVING;
@@ -181,11 +184,9 @@ export class ServiceHealth {
   review(nowMs: number): void {
     if (nowMs < this.#reviewAtMs || this.doubted.size + this.evidence.runs.size === 0) return;
     this.#reviewAtMs = nowMs + INSTANT_MS;
-    for (const [load, run] of this.evidence.runs) {
-      if (!this.#hasReplied(load, run) && !isStreaming(load, nowMs)) continue;
-      if (!needsTrial(load.health) || this.#recovers(load, nowMs, nowMs))
-        this.evidence.forget(load);
-    }
+    for (const load of this.evidence.runs.keys())
+      if (isStreaming(load, nowMs)) this.#refute(load, nowMs);
+      else this.#noteReplies(load, nowMs);
     const arePeersOverloaded = this.doubted.size > 0 && this.#arePeersOverloaded(nowMs);
     this.#apply(this.doubted, { type: "reviewed", arePeersOverloaded }, nowMs);
   }
@@ -199,11 +200,19 @@ export class ServiceHealth {
   }
 
   /** A client that speaks the wrong protocol, or exceeds a connection limit, fails like all clients of a broken instance. */
-  #hasReplied(load: EndpointLoad, run: FailureRun): boolean {
-    if (run.cause !== "connect" && (!this.#isTcp || load.health.state === "skipped")) return false;
-    const former = run.repliedBytes.get(load);
-    run.repliedBytes.set(load, this.#service.stats.of(load).connections?.repliedBytes() ?? 0);
-    return former !== undefined && former !== run.repliedBytes.get(load);
+  #noteReplies(load: EndpointLoad, nowMs: number): void {
+    const run = this.evidence.runs.get(load);
+    if (run?.cause !== "connect" && (!this.#isTcp || load.health.state === "skipped")) return;
+    const [former, atMs] = this.#replied.get(load) ?? [0, Number.NEGATIVE_INFINITY];
+    if (nowMs - atMs < INSTANT_MS) return;
+    const bytes = this.#service.stats.of(load).connections?.repliedBytes() ?? 0;
+    this.#replied.set(load, [bytes, nowMs]);
+    if (bytes !== former) load.answeredAtMs = Math.max(load.answeredAtMs, atMs);
+    if (bytes !== former && run !== undefined && atMs >= run.beganAtMs) this.#refute(load, nowMs);
+  }
+
+  #refute(load: EndpointLoad, nowMs: number): void {
+    if (!needsTrial(load.health) || this.#recovers(load, nowMs, nowMs)) this.evidence.forget(load);
   }
 
   /** Impatient and waiting clients do not affect an endpoint's failure rate. */
@@ -234,8 +243,9 @@ export class ServiceHealth {
     const { usable, endpointCount } = this.#service;
     const isDrastic = this.doubted.size >= Math.max(1, Math.floor(endpointCount * USUAL_SHARE));
     const maxChance = isDrastic ? MAX_CHANCE.drastic : MAX_CHANCE.oneOfMany;
-    if (peerRate ** load.failureStreak >= maxChance) return false;
-    return usable.some((one) => isPeer(one, load) && one.ejection === undefined);
+    const works = (one: EndpointLoad): boolean =>
+      isPeer(one, load) && !one.ejection && one.failuresInARow < OUTLIER_FAILURE_STREAK;
+    return peerRate ** load.failureStreak < maxChance && usable.some(works);
   }
 
   /** Restores the ejected peers of a failing endpoint if their absence may be what overloads it. */
@@ -254,11 +264,11 @@ export class ServiceHealth {
 
   /** Whether backups have to help the remaining primaries. The result lasts for a while, because their help hides the cause. */
   #arePeersOverloaded(nowMs: number): boolean {
-    const { usable } = this.#service;
+    const [{ usable }, usualRate] = [this.#service, this.#formerRate ?? 0];
     const isStrained = (load: EndpointLoad): boolean =>
       load.endpoint.priority !== usable[0]?.endpoint.priority ||
       nowMs - load.shedAtMs < MOMENT_MS ||
-      (nowMs - load.failedAtMs < MOMENT_MS && 1 - load.successRate > HARMFUL_RISE);
+      (nowMs - load.failedAtMs < MOMENT_MS && 1 - load.successRate > usualRate + HARMFUL_RISE);
     // Failed TCP connections do not show whether the instance or their client is the cause.
     if (this.#isTcp || !usable.every(isStrained)) this.#strainedSinceMs = Number.POSITIVE_INFINITY;
     else this.#strainedSinceMs = Math.min(this.#strainedSinceMs, nowMs);
@@ -285,7 +295,7 @@ export class ServiceHealth {
       this.#formerRate = undefined;
       this.#strainedSinceMs = Number.POSITIVE_INFINITY;
       this.#overloadedAtMs = Number.NEGATIVE_INFINITY;
-      this.trials.waiveWait();
+      this.trials.requests = REQUESTS_PER_TRIAL;
       this.evidence.operations.moveEnded();
     }
     return true;

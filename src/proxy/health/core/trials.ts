@@ -50,11 +50,6 @@ export class TrialSchedule {
   isReadDue(sinceMs: number, nowMs: number): boolean {
     return nowMs - Math.max(this.readAtMs, sinceMs) >= MOMENT_MS;
   }
-
-  /** Spares the next trial the wait for other requests. */
-  waiveWait(): void {
-    this.requests = REQUESTS_PER_TRIAL;
-  }
 }
 
 /** Decides which requests of one service still go to an ejected endpoint. */
