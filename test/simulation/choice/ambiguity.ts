@@ -9,6 +9,7 @@ import {
   returnDeadlineMs,
   TRIALS,
 } from "./oracle.ts";
+import { HTTP_TIMEOUT_MS } from "./regret.ts";
 import { hasBackup, isFailure, isPartialFailure, isTcp, type Scenario } from "./scenario.ts";
 
 /**
@@ -25,6 +26,12 @@ const DENSE = { failures: 9, share: 0.5 };
 
 /** With this many samples, the shares 0.3 and 0.5 are five standard errors apart. */
 const DISTINGUISHING_QUERIES = 150;
+
+/** More failures than this are likelier with the share 0.5 than with 0.3. */
+const MIDWAY = { failures: 40, requests: 100 };
+
+/** The shortest interval between two SYN packets. Source: RFC 6298, 2.1. */
+const RETRANSMISSION_MS = 1_000;
 
 /** Beyond 25 failures, the tolerated share of the requests covers the rest of the variation. */
 const MAX_BY_CHANCE = 5;
@@ -62,6 +69,27 @@ export const AMBIGUOUS_CLASSES: Readonly<Record<string, AmbiguousClass>> = {
     if (condition !== "broken-customer" || !isAnonymous || isTcp(scenario)) return undefined;
     if (!hasBackup(scenario) || !hasDenseFailures(baseline)) return undefined;
     return costOfMove(scenario, between(baseline, fromMs, returnDeadlineMs(scenario, baseline)));
+  },
+  /** By chance, background errors are for a while closer to the failure of half of the queries than to their own 30 %. */
+  dense_background_errors: (scenario, baseline) => {
+    if (scenario.condition !== "background-errors" || !hasBackup(scenario)) return undefined;
+    let failures = 0;
+    const last = baseline.findIndex(({ result }, i) => {
+      const dropped = baseline[i - MIDWAY.requests]?.result ?? "ok";
+      failures += Number(result !== "ok") - Number(dropped !== "ok");
+      return failures > MIDWAY.failures;
+    });
+    const sinceMs = baseline[last]?.arrival.atMs;
+    if (sinceMs === undefined) return undefined;
+    return costOfMove(scenario, between(baseline, sinceMs, sinceMs + RETURN.withinMs));
+  },
+  /** A connect notices the end of an outage only at its next retransmission, so chance decides about the requests that time out then. */
+  end_of_outage: (scenario, baseline) => {
+    const { condition, untilMs, affected, primaries, patienceMs } = scenario;
+    if (condition !== "dead-machine" || affected < primaries || hasBackup(scenario))
+      return undefined;
+    const firstMs = untilMs - Math.min(patienceMs, HTTP_TIMEOUT_MS);
+    return { failed: between(baseline, firstMs, firstMs + RETRANSMISSION_MS).length };
   },
   /** Looks like a connection with a long query, or with errors that its client has caused. */
   tcp_open_connections: (scenario, baseline) => {
@@ -158,10 +186,12 @@ export const AMBIGUOUS_CLASSES: Readonly<Record<string, AmbiguousClass>> = {
   never_answered: (scenario, baseline) => {
     const { condition, isNoticed, patienceMs } = scenario;
     const isSilent = condition === "hangs" && failsFromStart(scenario) && !isNoticed;
-    if (isTcp(scenario) || !hasBackup(scenario) || !isSilent || patienceMs <= LEAVE.withinMs)
-      return undefined;
-    // The deadline runs from the moment at which the first caller gives up.
-    const dueAtMs = (baseline[0]?.arrival.atMs ?? 0) + patienceMs + LEAVE.withinMs;
+    if (isTcp(scenario) || !isSilent || patienceMs <= LEAVE.withinMs) return undefined;
+    // The deadline runs from the moment at which the first caller gives up. Hashed requests can meet one hung equal after another.
+    const turns =
+      scenario.affected < scenario.primaries ? scenario.affected : Number(hasBackup(scenario));
+    if (turns === 0) return undefined;
+    const dueAtMs = (baseline[0]?.arrival.atMs ?? 0) + turns * patienceMs + LEAVE.withinMs;
     return { missed: between(baseline, LEAVE.withinMs, dueAtMs).length };
   },
   tcp_read_only_backup: (scenario, baseline) => {

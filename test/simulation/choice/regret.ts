@@ -6,7 +6,7 @@ import type { RequestRecord } from "./request-record.ts";
 import { hasBackup, type Scenario } from "./scenario.ts";
 
 /** The default timeout of an HTTP request in the manual. The fixed strategies have it too. */
-const HTTP_TIMEOUT_MS = 15_000;
+export const HTTP_TIMEOUT_MS = 15_000;
 
 /** Lost requests beyond those of the better fixed strategy, as a share of the requests during the fault. */
 export interface Regret {
