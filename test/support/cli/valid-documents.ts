@@ -115,6 +115,12 @@ const SPECS: Readonly<Record<string, object>> = {
     addresses: ["cp.example.com:7400"],
     relay: "relay.example.com:15443",
   },
+  Maintenance: {
+    machine: "10.0.0.7",
+    reason: "",
+    startedBy: "ana",
+    startedAt: "2026-01-01T00:00:00Z",
+  },
   Mirror: { paths: ["orders=shop"] },
   BackendTls: { serverName: "api.example.com" },
   ExternalService: {

@@ -61,6 +61,12 @@ const NO_NAMESPACE: Rule = {
   why: "on this command, which is not limited to a namespace",
 };
 
+const OF_MACHINE: Rule = {
+  flags: ["--namespace"],
+  when: ({ operands }) => operands.length < 2,
+  why: "for a machine, whose maintenance covers all namespaces",
+};
+
 const ASKS_AGENT: Rule = {
   flags: ["--server", "--identity"],
   when: has("agent"),
@@ -143,6 +149,9 @@ export const COMMAND_RULES: Readonly<Record<string, readonly Rule[]>> = {
     },
   ],
   holders: [NO_NAMESPACE],
+  "maintenance end": [OF_MACHINE],
+  "maintenance list": [NO_NAMESPACE],
+  "maintenance start": [OF_MACHINE],
   members: [NO_NAMESPACE],
   "migrate consul": MIGRATION,
   "migrate eureka": [
