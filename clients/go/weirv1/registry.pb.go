@@ -159,7 +159,7 @@ const (
 	// A replica is not responding or has not received the drain. The agents of that replica may still be sending
 	// requests.
 	PendingReason_PENDING_REASON_REPLICA_UNREACHABLE PendingReason = 6
-	// The drain has waited for callers that cannot confirm that they are idle: xDS clients, DNS clients, disconnected
+	// The drain has waited for callers that cannot confirm that they are idle: xDS clients, readers of lists, disconnected
 	// callers, or the clients of a replica that is down. This reason does not block the drain.
 	PendingReason_PENDING_REASON_ASSUMED_IDLE PendingReason = 7
 )
@@ -285,7 +285,10 @@ type RegisterRequest struct {
 	// For a retry without a lease token, the milliseconds since the first unanswered attempt to register this
 	// `registration_id`. A replica may have accepted the first attempt, so the server dates the registration from that
 	// time.
-	UnansweredMs  *uint32 `protobuf:"varint,4,opt,name=unanswered_ms,json=unansweredMs,proto3,oneof" json:"unanswered_ms,omitempty"`
+	UnansweredMs *uint32 `protobuf:"varint,4,opt,name=unanswered_ms,json=unansweredMs,proto3,oneof" json:"unanswered_ms,omitempty"`
+	// For a client that registers another process, the milliseconds since that process started. The registration continues
+	// an operator's drain of the previous registration, if the process is older than that drain.
+	ProcessAgeMs  *float64 `protobuf:"fixed64,5,opt,name=process_age_ms,json=processAgeMs,proto3,oneof" json:"process_age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -344,6 +347,13 @@ func (x *RegisterRequest) GetLeaseToken() []byte {
 func (x *RegisterRequest) GetUnansweredMs() uint32 {
 	if x != nil && x.UnansweredMs != nil {
 		return *x.UnansweredMs
+	}
+	return 0
+}
+
+func (x *RegisterRequest) GetProcessAgeMs() float64 {
+	if x != nil && x.ProcessAgeMs != nil {
+		return *x.ProcessAgeMs
 	}
 	return 0
 }
@@ -833,7 +843,9 @@ type PendingAgent struct {
 	// The reason why the server is waiting for an agent or replica.
 	Reason PendingReason `protobuf:"varint,2,opt,name=reason,proto3,enum=weir.v1.PendingReason" json:"reason,omitempty"`
 	// A human-readable explanation.
-	Detail        string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
+	Detail string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
+	// For a client that may still use a cached list, the milliseconds until the drain stops waiting for that client.
+	RemainingMs   *uint32 `protobuf:"varint,4,opt,name=remaining_ms,json=remainingMs,proto3,oneof" json:"remaining_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -887,6 +899,13 @@ func (x *PendingAgent) GetDetail() string {
 		return x.Detail
 	}
 	return ""
+}
+
+func (x *PendingAgent) GetRemainingMs() uint32 {
+	if x != nil && x.RemainingMs != nil {
+		return *x.RemainingMs
+	}
+	return 0
 }
 
 // The response of RegistryService.Drain.
@@ -1260,7 +1279,10 @@ type Registration struct {
 	// For a retry without a lease token, the milliseconds since the first unanswered attempt to register this
 	// `registration_id`. A replica may have accepted the first attempt, so the server dates the registration from that
 	// time.
-	UnansweredMs  *uint32 `protobuf:"varint,4,opt,name=unanswered_ms,json=unansweredMs,proto3,oneof" json:"unanswered_ms,omitempty"`
+	UnansweredMs *uint32 `protobuf:"varint,4,opt,name=unanswered_ms,json=unansweredMs,proto3,oneof" json:"unanswered_ms,omitempty"`
+	// For a client that registers another process, the milliseconds since that process started. The registration continues
+	// an operator's drain of the previous registration, if the process is older than that drain.
+	ProcessAgeMs  *float64 `protobuf:"fixed64,5,opt,name=process_age_ms,json=processAgeMs,proto3,oneof" json:"process_age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1319,6 +1341,13 @@ func (x *Registration) GetLeaseToken() []byte {
 func (x *Registration) GetUnansweredMs() uint32 {
 	if x != nil && x.UnansweredMs != nil {
 		return *x.UnansweredMs
+	}
+	return 0
+}
+
+func (x *Registration) GetProcessAgeMs() float64 {
+	if x != nil && x.ProcessAgeMs != nil {
+		return *x.ProcessAgeMs
 	}
 	return 0
 }
@@ -2533,14 +2562,16 @@ var File_weir_v1_registry_proto protoreflect.FileDescriptor
 
 const file_weir_v1_registry_proto_rawDesc = "" +
 	"\n" +
-	"\x16weir/v1/registry.proto\x12\aweir.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x13weir/v1/types.proto\"\xe2\x01\n" +
+	"\x16weir/v1/registry.proto\x12\aweir.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x13weir/v1/types.proto\"\xa0\x02\n" +
 	"\x0fRegisterRequest\x12-\n" +
 	"\binstance\x18\x01 \x01(\v2\x11.weir.v1.InstanceR\binstance\x12C\n" +
 	"\x10service_defaults\x18\x02 \x01(\v2\x18.weir.v1.ServiceDefaultsR\x0fserviceDefaults\x12\x1f\n" +
 	"\vlease_token\x18\x03 \x01(\fR\n" +
 	"leaseToken\x12(\n" +
-	"\runanswered_ms\x18\x04 \x01(\rH\x00R\funansweredMs\x88\x01\x01B\x10\n" +
-	"\x0e_unanswered_ms\"\xcb\x02\n" +
+	"\runanswered_ms\x18\x04 \x01(\rH\x00R\funansweredMs\x88\x01\x01\x12)\n" +
+	"\x0eprocess_age_ms\x18\x05 \x01(\x01H\x01R\fprocessAgeMs\x88\x01\x01B\x10\n" +
+	"\x0e_unanswered_msB\x11\n" +
+	"\x0f_process_age_ms\"\xcb\x02\n" +
 	"\x10RegisterResponse\x12'\n" +
 	"\x0fregistration_id\x18\x01 \x01(\tR\x0eregistrationId\x12\x1e\n" +
 	"\n" +
@@ -2572,11 +2603,13 @@ const file_weir_v1_registry_proto_rawDesc = "" +
 	"\x0fregistration_id\x18\x01 \x01(\tR\x0eregistrationId\"n\n" +
 	"\fDrainRequest\x12'\n" +
 	"\x05lease\x18\x01 \x01(\v2\x11.weir.v1.LeaseKeyR\x05lease\x125\n" +
-	"\bdeadline\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bdeadline\"q\n" +
+	"\bdeadline\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bdeadline\"\xaa\x01\n" +
 	"\fPendingAgent\x12\x19\n" +
 	"\bagent_id\x18\x01 \x01(\tR\aagentId\x12.\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x16.weir.v1.PendingReasonR\x06reason\x12\x16\n" +
-	"\x06detail\x18\x03 \x01(\tR\x06detail\"\xc5\x01\n" +
+	"\x06detail\x18\x03 \x01(\tR\x06detail\x12&\n" +
+	"\fremaining_ms\x18\x04 \x01(\rH\x00R\vremainingMs\x88\x01\x01B\x0f\n" +
+	"\r_remaining_ms\"\xc5\x01\n" +
 	"\rDrainResponse\x12/\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x15.weir.v1.DrainOutcomeR\aoutcome\x12/\n" +
 	"\apending\x18\x02 \x03(\v2\x15.weir.v1.PendingAgentR\apending\x121\n" +
@@ -2598,14 +2631,16 @@ const file_weir_v1_registry_proto_rawDesc = "" +
 	"\amessage\"U\n" +
 	"\vAttachHello\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12)\n" +
-	"\x10software_version\x18\x02 \x01(\tR\x0fsoftwareVersion\"\xdf\x01\n" +
+	"\x10software_version\x18\x02 \x01(\tR\x0fsoftwareVersion\"\x9d\x02\n" +
 	"\fRegistration\x12-\n" +
 	"\binstance\x18\x01 \x01(\v2\x11.weir.v1.InstanceR\binstance\x12C\n" +
 	"\x10service_defaults\x18\x02 \x01(\v2\x18.weir.v1.ServiceDefaultsR\x0fserviceDefaults\x12\x1f\n" +
 	"\vlease_token\x18\x03 \x01(\fR\n" +
 	"leaseToken\x12(\n" +
-	"\runanswered_ms\x18\x04 \x01(\rH\x00R\funansweredMs\x88\x01\x01B\x10\n" +
-	"\x0e_unanswered_ms\"k\n" +
+	"\runanswered_ms\x18\x04 \x01(\rH\x00R\funansweredMs\x88\x01\x01\x12)\n" +
+	"\x0eprocess_age_ms\x18\x05 \x01(\x01H\x01R\fprocessAgeMs\x88\x01\x01B\x10\n" +
+	"\x0e_unanswered_msB\x11\n" +
+	"\x0f_process_age_ms\"k\n" +
 	"\rRegisterBatch\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\x04R\trequestId\x12;\n" +
@@ -2877,6 +2912,7 @@ func file_weir_v1_registry_proto_init() {
 	}
 	file_weir_v1_types_proto_init()
 	file_weir_v1_registry_proto_msgTypes[0].OneofWrappers = []any{}
+	file_weir_v1_registry_proto_msgTypes[9].OneofWrappers = []any{}
 	file_weir_v1_registry_proto_msgTypes[13].OneofWrappers = []any{
 		(*AttachRequest_Hello)(nil),
 		(*AttachRequest_Register)(nil),

@@ -53,9 +53,13 @@ type RegistryServiceClient interface {
 	// holds the instance ID.
 	Deregister(ctx context.Context, in *DeregisterRequest, opts ...grpc.CallOption) (*DeregisterResponse, error)
 	// Stops new requests to an instance and waits for its in-flight requests to finish. After the outcome SAFE, you can
-	// stop the process. Any replica accepts the call and waits for the agents of all replicas.
+	// stop the process. Any replica accepts the call and waits for the agents of all replicas. Without a
+	// `registration_id`, the drain also outlasts a restart of the instance's agent.
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainResponse, error)
-	// Cancels a drain, so that the instance receives requests again.
+	// Cancels a drain, so that the instance receives requests again. Without a `registration_id`, the call also ends
+	// the instance's own maintenance.
+	//
+	// Errors: INVALID_ARGUMENT if maintenance still covers the instance.
 	Undrain(ctx context.Context, in *UndrainRequest, opts ...grpc.CallOption) (*UndrainResponse, error)
 	// Opens a session that registers many instances over one stream. One heartbeat renews all leases of the session.
 	// Closing the stream does not deregister the instances.
@@ -181,9 +185,13 @@ type RegistryServiceServer interface {
 	// holds the instance ID.
 	Deregister(context.Context, *DeregisterRequest) (*DeregisterResponse, error)
 	// Stops new requests to an instance and waits for its in-flight requests to finish. After the outcome SAFE, you can
-	// stop the process. Any replica accepts the call and waits for the agents of all replicas.
+	// stop the process. Any replica accepts the call and waits for the agents of all replicas. Without a
+	// `registration_id`, the drain also outlasts a restart of the instance's agent.
 	Drain(context.Context, *DrainRequest) (*DrainResponse, error)
-	// Cancels a drain, so that the instance receives requests again.
+	// Cancels a drain, so that the instance receives requests again. Without a `registration_id`, the call also ends
+	// the instance's own maintenance.
+	//
+	// Errors: INVALID_ARGUMENT if maintenance still covers the instance.
 	Undrain(context.Context, *UndrainRequest) (*UndrainResponse, error)
 	// Opens a session that registers many instances over one stream. One heartbeat renews all leases of the session.
 	// Closing the stream does not deregister the instances.

@@ -62,16 +62,18 @@ NOTICE_KIND_REATTACH: NoticeKind
 NOTICE_KIND_EVICTED: NoticeKind
 
 class RegisterRequest(_message.Message):
-    __slots__ = ("instance", "service_defaults", "lease_token", "unanswered_ms")
+    __slots__ = ("instance", "service_defaults", "lease_token", "unanswered_ms", "process_age_ms")
     INSTANCE_FIELD_NUMBER: _ClassVar[int]
     SERVICE_DEFAULTS_FIELD_NUMBER: _ClassVar[int]
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     UNANSWERED_MS_FIELD_NUMBER: _ClassVar[int]
+    PROCESS_AGE_MS_FIELD_NUMBER: _ClassVar[int]
     instance: _types_pb2.Instance
     service_defaults: _types_pb2.ServiceDefaults
     lease_token: bytes
     unanswered_ms: int
-    def __init__(self, instance: _Optional[_Union[_types_pb2.Instance, _Mapping]] = ..., service_defaults: _Optional[_Union[_types_pb2.ServiceDefaults, _Mapping]] = ..., lease_token: _Optional[bytes] = ..., unanswered_ms: _Optional[int] = ...) -> None: ...
+    process_age_ms: float
+    def __init__(self, instance: _Optional[_Union[_types_pb2.Instance, _Mapping]] = ..., service_defaults: _Optional[_Union[_types_pb2.ServiceDefaults, _Mapping]] = ..., lease_token: _Optional[bytes] = ..., unanswered_ms: _Optional[int] = ..., process_age_ms: _Optional[float] = ...) -> None: ...
 
 class RegisterResponse(_message.Message):
     __slots__ = ("registration_id", "generation", "lease_token", "lease", "renew_interval", "warnings", "partitioned")
@@ -146,14 +148,16 @@ class DrainRequest(_message.Message):
     def __init__(self, lease: _Optional[_Union[LeaseKey, _Mapping]] = ..., deadline: _Optional[_Union[_duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class PendingAgent(_message.Message):
-    __slots__ = ("agent_id", "reason", "detail")
+    __slots__ = ("agent_id", "reason", "detail", "remaining_ms")
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     DETAIL_FIELD_NUMBER: _ClassVar[int]
+    REMAINING_MS_FIELD_NUMBER: _ClassVar[int]
     agent_id: str
     reason: PendingReason
     detail: str
-    def __init__(self, agent_id: _Optional[str] = ..., reason: _Optional[_Union[PendingReason, str]] = ..., detail: _Optional[str] = ...) -> None: ...
+    remaining_ms: int
+    def __init__(self, agent_id: _Optional[str] = ..., reason: _Optional[_Union[PendingReason, str]] = ..., detail: _Optional[str] = ..., remaining_ms: _Optional[int] = ...) -> None: ...
 
 class DrainResponse(_message.Message):
     __slots__ = ("outcome", "pending", "waited", "agent_count")
@@ -202,16 +206,18 @@ class AttachHello(_message.Message):
     def __init__(self, client_id: _Optional[str] = ..., software_version: _Optional[str] = ...) -> None: ...
 
 class Registration(_message.Message):
-    __slots__ = ("instance", "service_defaults", "lease_token", "unanswered_ms")
+    __slots__ = ("instance", "service_defaults", "lease_token", "unanswered_ms", "process_age_ms")
     INSTANCE_FIELD_NUMBER: _ClassVar[int]
     SERVICE_DEFAULTS_FIELD_NUMBER: _ClassVar[int]
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     UNANSWERED_MS_FIELD_NUMBER: _ClassVar[int]
+    PROCESS_AGE_MS_FIELD_NUMBER: _ClassVar[int]
     instance: _types_pb2.Instance
     service_defaults: _types_pb2.ServiceDefaults
     lease_token: bytes
     unanswered_ms: int
-    def __init__(self, instance: _Optional[_Union[_types_pb2.Instance, _Mapping]] = ..., service_defaults: _Optional[_Union[_types_pb2.ServiceDefaults, _Mapping]] = ..., lease_token: _Optional[bytes] = ..., unanswered_ms: _Optional[int] = ...) -> None: ...
+    process_age_ms: float
+    def __init__(self, instance: _Optional[_Union[_types_pb2.Instance, _Mapping]] = ..., service_defaults: _Optional[_Union[_types_pb2.ServiceDefaults, _Mapping]] = ..., lease_token: _Optional[bytes] = ..., unanswered_ms: _Optional[int] = ..., process_age_ms: _Optional[float] = ...) -> None: ...
 
 class RegisterBatch(_message.Message):
     __slots__ = ("request_id", "registrations")
