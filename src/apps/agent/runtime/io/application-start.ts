@@ -1,7 +1,5 @@
 import { stat } from "node:fs/promises";
 import type { LocalInstance } from "../../../../client/local-instance.ts";
-import { isLoopback } from "../../../../shared/core/loopback.ts";
-import { interfaceAddresses } from "../../../../shared/network/interface-addresses.ts";
 import { listenerAgeMs } from "../../../../shared/process/listener-age.ts";
 
 /** Adds the start time of an application that is already running, so that an operator's drain outlasts a restart of the agent. */
@@ -11,10 +9,6 @@ export async function withApplicationStart<Local extends LocalInstance>(
 ): Promise<Local> {
   const port = local.instance.ports[0]?.port;
   if (local.startedAtWallMs !== undefined || port === undefined) return local;
-  // A listener at the same port says nothing about an application on another machine.
-  const { kind, value } = local.instance.address;
-  const isHere = isLoopback(value) || interfaceAddresses().some(({ address }) => address === value);
-  if (kind === "ip" && !isHere && local.programHost === undefined) return local;
   const ageMs = await listenerAgeMs(port);
   if (ageMs === undefined) return local;
   // A sidecar does not see the application's processes. The kubelet creates this file with the pod.
