@@ -389,7 +389,7 @@ export class LocalInstances {
   async #drain(local: InboundInstance, drainMs: number, defaultHoldMs: number): Promise<void> {
     const { log, clock } = this.#deps;
     const holdMs = local.restartHoldMs ?? defaultHoldMs;
-    // An operator who has raised the deadline has also given the container more time.
+    // A raised deadline implies a longer stop timeout of the container.
     const isHurried = this.#deps.isContainerMain === true && drainMs <= DEFAULT_DRAIN_DEADLINE_MS;
     const listsUntilMs = isHurried ? clock.nowMs() + CONTAINER_LIST_WAIT_MS : undefined;
     const report = await drainForRestart(
