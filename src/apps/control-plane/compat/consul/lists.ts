@@ -106,15 +106,13 @@ export class ServiceTagsResponse {
 /**
  * Returns the instances with this Consul name (case-insensitive), plus instances registered through other APIs. If no
  * instance has this Consul name, the name is treated as the service's mesh name. A non-ASCII name matches only Consul
- * names. Instances that would refuse the client are left out.
+ * names.
  */
 export function findByConsulName(
   views: readonly ServiceView[],
   name: string,
 ): ServiceEndpointEntry[] {
-  const all = [...iterateServiceEndpoints(views)].filter(({ view, endpoint }) =>
-    view.servesAnonymous(endpoint),
-  );
+  const all = [...iterateServiceEndpoints(views)];
   const wanted = name.toLowerCase();
   const nameOf = ({ view, endpoint }: ServiceEndpointEntry) =>
     registeredConsulNameOf(endpoint, view.service)?.toLowerCase();
@@ -125,10 +123,11 @@ export function findByConsulName(
 }
 
 /**
- * Consul lists an instance in its maintenance mode as critical. Any other drain stands for a deregistration, because clients
- * such as Spring Cloud Consul ignore the checks by default.
+ * Omits an instance that would refuse the client. Consul lists an instance in its maintenance mode as critical.
+ * Any other drain stands for a deregistration, because clients such as Spring Cloud Consul ignore the checks by default.
  */
-export function isListedForCallers({ endpoint }: ServiceEndpointEntry): boolean {
+export function isListedForCallers({ view, endpoint }: ServiceEndpointEntry): boolean {
+  if (!view.servesAnonymous(endpoint)) return false;
   if (endpoint.state !== "draining") return true;
   const registration = decodeConsulNative(endpoint.native);
   return (registration?.maintenance ?? registration?.nodeMaintenance) !== undefined;
