@@ -2,7 +2,7 @@ import type { Caller } from "./callers.ts";
 import { NacosConnection } from "./clients/nacos-connection.ts";
 import type { InstanceListRecord } from "./history.ts";
 import { formatHttpOutcome, type HttpCallOutcome, httpCall } from "./http-call.ts";
-import { type NemesisMesh, SERVICE_NAMES } from "./mesh.ts";
+import { type NemesisMesh, SERVICE_NAMES, SERVICE_REGISTRATIONS } from "./mesh.ts";
 import type { ZoneReplica } from "./zones.ts";
 
 /** Each view of each service is read every four seconds. */
@@ -57,7 +57,8 @@ export function pollView(mesh: NemesisMesh, view: InstanceListView): void {
   const { recorder } = mesh;
   let turn = 0;
   recorder.repeat(PAUSE_MS, async () => {
-    const record = await look(mesh, view, SERVICE_NAMES[turn++ % SERVICE_NAMES.length] ?? "");
+    const services = servicesOf(view);
+    const record = await look(mesh, view, services[turn++ % services.length] ?? "");
     if (!recorder.isOver) recorder.history.views.push(record);
   });
 }
@@ -69,8 +70,20 @@ export async function readAllViews(
 ): Promise<InstanceListRecord[]> {
   const records: InstanceListRecord[] = [];
   for (const service of SERVICE_NAMES)
-    records.push(...(await Promise.all(views.map((view) => look(mesh, view, service)))));
+    records.push(
+      ...(await Promise.all(
+        views
+          .filter((view) => servicesOf(view).includes(service))
+          .map((view) => look(mesh, view, service)),
+      )),
+    );
   return records;
+}
+
+/** In strict mode, agents refuse the clients of Eureka and Nacos, so those lists omit their instances. Consul's reader is passive. */
+function servicesOf({ registry }: InstanceListView): string[] {
+  const isAnonymous = registry === "eureka" || registry === "nacos";
+  return SERVICE_NAMES.filter((name) => !isAnonymous || SERVICE_REGISTRATIONS[name] !== "agent");
 }
 
 async function look(

@@ -75,7 +75,7 @@ export class ZoneReplica {
         stateDir: this.stateDir,
         joinToken: this.#joinToken,
         // `--insecure` is needed because Nacos clients use plaintext.
-        flags: ["--insecure", ...more, ...registries],
+        flags: ["--insecure", "--passive-readers=0.0.0.0/0", ...more, ...registries],
         within,
       });
     };
