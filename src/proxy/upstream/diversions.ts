@@ -174,7 +174,10 @@ export class Diversions {
 
   /** Whether to close one connection, so that its client's next connection tests a primary that gets no other trial. */
   #provokesTrial({ ejected }: EndpointBalancer, nowMs: number): boolean {
-    if (nowMs - this.#provokedAtMs < RECONNECT_MS) return false;
+    // Under hashing, every trial can go to the same primary, and the others then stay untried however many connections close.
+    const wasTried = ejected.some(({ health }) => health.triedAtMs >= this.#provokedAtMs);
+    const pauseMs = Math.max(RECONNECT_MS, wasTried ? LONGEST_EJECTION_MS / ejected.length : 0);
+    if (nowMs - this.#provokedAtMs < pauseMs) return false;
     const isUntried = ejected.some(
       (load) => needsTrial(load.health) && nowMs - load.health.triedAtMs >= LONGEST_EJECTION_MS,
     );

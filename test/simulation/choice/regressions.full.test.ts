@@ -27,6 +27,7 @@ test.each([
   [500014376, "an instance is not skipped in favour of peers that fail too"],
   [500007336, "one client with several hashed paths is one client"],
   [500011227, "replies on pooled connections shorten a silence that is noticed later"],
+  [710004997, "a primary that hashing never tries does not keep closing connections to the backup"],
 ])("seed %d: %s", async (seed) => {
   expect(Object.values((await judgeSeed(seed)).verdict.findings).filter(Boolean)).toEqual([]);
 });
