@@ -55,6 +55,8 @@ export class ServedLists implements DrainCondition, Follower {
   /** The number of readers that are using the current list of a service or a namespace. */
   readonly #open = new Map<string, ByKind<number>>();
 
+  /** The services that a Consul client with a mesh certificate has read. Its lists omit no instance for lack of an identity. */
+  readonly #readWithIdentity = new WeakSet<ServiceView>();
   readonly #firstAskedAtMs = new WeakMap<Endpoint, number>();
 
   constructor(options: ServedListsOptions) {
@@ -68,7 +70,10 @@ export class ServedLists implements DrainCondition, Follower {
    */
   reading(reader: ListReader, target: string): () => void {
     if (this.isPassive(reader)) return () => undefined;
-    const { kind } = reader;
+    const { kind, caller } = reader;
+    const isKnown = caller.holder !== undefined && PROTOCOL_OF_READER[kind] === "Consul";
+    const view = isKnown ? this.#options.discovery.find(target as ServiceKey) : undefined;
+    if (view !== undefined) this.#readWithIdentity.add(view);
     const open = this.#open.get(target) ?? new Map<ReaderKind, number>();
     this.#open.set(target, open.set(kind, (open.get(kind) ?? 0) + 1));
     return () => {
@@ -136,6 +141,10 @@ export class ServedLists implements DrainCondition, Follower {
     const hasOther =
       !view.refusesAnonymous ||
       view.otherSince(instanceId, (one) => view.servesAnonymous(one)) !== undefined;
+    const listsAll = (kind: ReaderKind): boolean =>
+      kind === "dns" ||
+      kind === "resolve" ||
+      (PROTOCOL_OF_READER[kind] === "Consul" && this.#readWithIdentity.has(view));
     const counted = [...kinds].filter((kind) => isListed || listsAll(kind));
     return counted.flatMap((kind): ListBlocker[] => {
       const isReplaced = leaving.isReplaced && (hasOther || listsAll(kind));
@@ -188,10 +197,6 @@ export class ServedLists implements DrainCondition, Follower {
 }
 
 type ListBlocker = Extract<Blocker, { readonly protocol: ListProtocol }>;
-
-function listsAll(kind: ReaderKind): boolean {
-  return kind === "dns" || kind === "resolve";
-}
 
 function rankOf(one: ListBlocker): number {
   if (one.cause === "list-without-replacement") return Number.MAX_SAFE_INTEGER;

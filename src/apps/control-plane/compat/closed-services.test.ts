@@ -20,6 +20,9 @@ test("the lists of all registries omit an instance for as long as it refuses cal
   plane.replica.register(
     aRegisterInput({ id: "guarded-one", metadata: new Map([[ACCESS_LABEL, ACCESS_ENFORCED]]) }),
   );
+  const withCertificate = Object.assign(new TestConsul(plane, clock), {
+    caller: { ...consul.caller, holder: "web-host" },
+  });
   const request = {
     method: "GET",
     body: "",
@@ -42,6 +45,7 @@ test("the lists of all registries omit an instance for as long as it refuses cal
       String((await nacos({ ...request, path: ["v1", "ns", "instance", "list"] })).body),
     ];
     for (const body of bodies) expect(body).toContain("open-one");
+    expect((await withCertificate.get("/v1/health/service/orders")).body).toHaveLength(2);
     return bodies.map((body) => body.includes("guarded-one"));
   };
   expect(await listed()).toEqual([false, false, false]);

@@ -123,11 +123,15 @@ export function findByConsulName(
 }
 
 /**
- * Omits an instance that would refuse the client. Consul lists an instance in its maintenance mode as critical.
- * Any other drain stands for a deregistration, because clients such as Spring Cloud Consul ignore the checks by default.
+ * Consul lists an instance in its maintenance mode as critical. Any other drain stands for a deregistration, because clients
+ * such as Spring Cloud Consul ignore the checks by default.
+ * @param isAnonymous whether the client lacks a mesh certificate, so that some instances would refuse it
  */
-export function isListedForCallers({ view, endpoint }: ServiceEndpointEntry): boolean {
-  if (!view.servesAnonymous(endpoint)) return false;
+export function isListedForCaller(
+  { view, endpoint }: ServiceEndpointEntry,
+  isAnonymous: boolean,
+): boolean {
+  if (isAnonymous && !view.servesAnonymous(endpoint)) return false;
   if (endpoint.state !== "draining") return true;
   const registration = decodeConsulNative(endpoint.native);
   return (registration?.maintenance ?? registration?.nodeMaintenance) !== undefined;

@@ -29,7 +29,7 @@ import {
 import {
   CatalogIndexes,
   findByConsulName,
-  isListedForCallers,
+  isListedForCaller,
   jsonBuffer,
   ServiceTagsResponse,
 } from "./lists.ts";
@@ -56,9 +56,10 @@ export function queryRoutes(
       const entries = selection.entries(entriesOf, entriesOf !== serviceCheckEntries);
       // A list of checks has no addresses.
       const isCaller = entriesOf !== serviceCheckEntries && !registry.isPassive(readerOf(request));
+      const isAnonymous = request.caller.holder === undefined;
       const make = (views: readonly ServiceView[]) => {
         const found = findByConsulName(views, name).filter(
-          (one) => !isCaller || isListedForCallers(one),
+          (one) => !isCaller || isListedForCaller(one, isAnonymous),
         );
         const all = [...(name === "consul" ? servers() : []), ...found];
         return buildJsonArray(
@@ -68,7 +69,7 @@ export function queryRoutes(
         );
       };
       const answer = () =>
-        answers.answer(request, `${isCaller} ${selection.key}`, {
+        answers.answer(request, `${isCaller} ${isAnonymous} ${selection.key}`, {
           since: answers.ofService(name, make),
         });
       if (!isCaller) return answer();
