@@ -30,6 +30,7 @@ export const SERVER_STATUS_CODEC = message<wire.GetStatusResponse>()({
   epoch: count,
   version: count,
   settled: flag,
+  cutOff: flag,
   uptime: millis,
   frozen: list(message<wire.FrozenScope>()({ frozenFor: millis })),
   now: named("wallMs", wallMillis),

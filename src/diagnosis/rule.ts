@@ -113,8 +113,8 @@ export function isWithoutNats({ cluster }: MeshFacts): boolean {
 /** Skips a check of missing instances at a replica that may lack some, because agents then keep the endpoints that they know. */
 export function ifReplicaIsComplete(find: DiagnosisRule["find"]): DiagnosisRule["find"] {
   return (facts, limit) => {
-    const isCutOff = facts.cluster?.members.some(({ isSelf, isIsolated }) => isSelf && isIsolated);
-    return facts.server?.isSettled === false || isCutOff ? undefined : find(facts, limit);
+    const { isSettled, isCutOff } = facts.server ?? {};
+    return isSettled === false || isCutOff ? undefined : find(facts, limit);
   };
 }
 

@@ -87,6 +87,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
     epoch: 1,
     version: 2,
     isSettled: true,
+    isCutOff: false,
     uptimeMs: 5_000,
     frozen: [],
     serviceCount: 1,

@@ -126,6 +126,7 @@ export class AdminViews {
       epoch: discovery.epoch,
       version: discovery.version,
       isSettled: discovery.isSettled && !discovery.awaitsContact,
+      isCutOff: discovery.knowledge.isPartitioned,
       uptimeMs: nowMs - startedAtMs,
       nowMs,
       frozen: preservation

@@ -422,7 +422,11 @@ export interface GetStatusResponse {
     | ProcessState
     | undefined;
   /** The status of the store for policies and other configuration resources. */
-  policyStore: PolicyStore | undefined;
+  policyStore:
+    | PolicyStore
+    | undefined;
+  /** Whether the replica is partitioned from its peers, or still lacks the changes that it has missed. */
+  cutOff: boolean;
 }
 
 /** The status of the store for policies and other configuration resources. */
@@ -1947,6 +1951,7 @@ function createBaseGetStatusResponse(): GetStatusResponse {
     stateDirectory: undefined,
     process: undefined,
     policyStore: undefined,
+    cutOff: false,
   };
 }
 
@@ -2017,6 +2022,9 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
     }
     if (message.policyStore !== undefined) {
       PolicyStore.encode(message.policyStore, writer.uint32(162).fork()).join();
+    }
+    if (message.cutOff !== false) {
+      writer.uint32(168).bool(message.cutOff);
     }
     return writer;
   },
@@ -2192,6 +2200,14 @@ export const GetStatusResponse: MessageFns<GetStatusResponse> = {
             }
 
             message.policyStore = PolicyStore.decode(reader, reader.uint32());
+            continue;
+          }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.cutOff = reader.bool();
             continue;
           }
         }
