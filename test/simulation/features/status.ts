@@ -1,5 +1,6 @@
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import type { DataPlane } from "../../../src/proxy/data-plane.ts";
+import type { Endpoint } from "../../../src/shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../src/shared/core/names.ts";
 import { SIM_SERVICE_KEYS } from "../services.ts";
 import type { SimAgent } from "../sim-agent.ts";
@@ -26,6 +27,10 @@ export const STATUS_FEATURE: SimFeature<never> = {
 
 function canCall(plane: DataPlane, key: ServiceKey): boolean {
   return (plane.table.entry(key)?.upstream.candidates.length ?? 0) > 0;
+}
+
+function isSame(a: Endpoint, b: Endpoint): boolean {
+  return a.registrationId === b.registrationId && a.state === b.state;
 }
 
 function checkReadiness(world: SimulatedMesh, { name, plane, check }: SimAgent): void {
@@ -58,6 +63,14 @@ function checkFindings(world: SimulatedMesh, name: string, plane: ControlPlane):
         position.version !== view?.version
       )
         continue;
+      // A replica cannot know that an agent has seen a drain, a removal or a successor of its instances elsewhere.
+      const hasSeenMore = view
+        ?.endpoints()
+        .some((one) => !entry?.set.endpoints().some((own) => isSame(own, one)));
+      // An agent that is ahead of this replica keeps the instances that it has from a peer.
+      const keepsMore =
+        world.replicas.length > 1 && entry?.set.endpoints().some((own) => !view?.lists(own));
+      if (hasSeenMore || keepsMore) continue;
       const works = entry?.upstream.candidates.some(({ endpoint }) =>
         world.ledger.find(endpoint.registrationId)?.isRunning(),
       );
