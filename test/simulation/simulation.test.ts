@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { PROPERTY_SEED } from "../support/harness/property-seed.ts";
+import { parseScenario } from "./plan-text.ts";
 import { runPlan } from "./run.ts";
 import { firstGeneratedPlan } from "./search.ts";
 
@@ -12,4 +13,19 @@ test.each([1, 2])("a simulation with %d replicas violates no invariant", async (
   );
   const { violation } = await runPlan(plan);
   expect(violation, `npm run simulate -- --seed ${plan.seed}`).toBeUndefined();
+});
+
+test("a first change that is confirmed just as JetStream is wiped stays in effect", async () => {
+  const text = `replicaCount: 1
+agentCount: 1
+clientCount: 1
+settleAfterMs: 5000
+features: store restores
+
+2150.9365701307543 release what=778 durationMs=4542
+2152.3784265113063 store_restore who=4 what=413 durationMs=107749
+5158 wait
+`;
+  const { violation } = await runPlan({ ...parseScenario(text, "this test"), seed: 88430266 });
+  expect(violation).toBeUndefined();
 });

@@ -145,11 +145,18 @@ export class NatsFollower {
     this.#stopWatch();
     this.isSuspect = true;
     const { identity, history } = this;
-    const known = { identity, lastRevision: history.lastRevision, latest: history.latest() };
+    const knownNow = () => ({
+      identity,
+      lastRevision: history.lastRevision,
+      latest: history.latest(),
+    });
+    const before = knownNow();
     const connection = this.#connection;
     const found = await bucket.state();
     this.#expectConnection(connection);
     const read = await this.#follow(bucket, found);
+    // A write that was confirmed during the read may have gone to a replaced stream, and must then count as lost.
+    const known = found.identity === identity ? before : knownNow();
     const why = this.#whyUntrusted(known, { ...found, history: read });
     // The read may be incomplete, because the watch may have used a NATS server that is still catching up.
     const isPartial = why !== "" && bucket.usage.count < found.messageCount;
