@@ -29,3 +29,19 @@ features: store restores
   const { violation } = await runPlan({ ...parseScenario(text, "this test"), seed: 88430266 });
   expect(violation).toBeUndefined();
 });
+
+test("a heartbeat ends a suspicion that a peer has returned to a restarted replica", async () => {
+  const text = `replicaCount: 2
+agentCount: 1
+clientCount: 1
+settleAfterMs: 5000
+features: registries
+
+  16000 full_disk who=10 what=568 durationMs=145966
+  19388 program_partition who=3 what=135 durationMs=457985
+  35388 crash_replica who=2 what=938 durationMs=68213
+  57022 wait
+`;
+  const { violation } = await runPlan({ ...parseScenario(text, "this test"), seed: 99171494 });
+  expect(violation).toBeUndefined();
+});

@@ -97,6 +97,8 @@ export class InstanceTable {
     service.count(record.endpoint, -1);
     const isChanged = record.update(process);
     service.count(record.endpoint, 1);
+    // A peer can return a suspicion that this replica's disk has lost. The client's next message must end it too.
+    if (record.isOwn && record.isSuspect) group.hasSuspects = true;
     if (formerGroup.ownerId === "" && !record.isOwn)
       this.#listener.handedOver(record, generation, formerGroup);
     if (!sameDefaults(defaults, record.defaults) && service.refreshDefaults())
