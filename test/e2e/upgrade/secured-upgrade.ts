@@ -16,6 +16,9 @@ const SPREAD_LIMIT_MS = 20_000;
 /** The interval at which processes are checked while a change spreads or a process is replaced. */
 const POLL_EVERY_MS = 200;
 
+/** An agent saves a change within 2 s. A successor that starts earlier uses the former rules until it has connected. */
+const SAVED_WITHIN_MS = 3_000;
+
 /** The timeout for a rollout step, which takes a minute and restarts when the leader exits. */
 const STEP_LIMIT_MS = 180_000;
 
@@ -55,6 +58,7 @@ export async function runSecuredUpgrade(
       await ledger.change(replica, `${way}-${replica.id}`);
       if (replica === replicas[1]) await fleet.weir(["ca", "rotate", "--issuers"], [replica]);
       await spread(ledger);
+      await delay(SAVED_WITHIN_MS);
     }
     if (!scale.isSmall) await nextStep(fleet, ledger, `after all went ${way}`);
   }
