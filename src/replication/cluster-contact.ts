@@ -190,7 +190,10 @@ export class ClusterContact implements PeerContact {
     const ours = this.#positionAt(member);
     // How long the peer has not heard this replica. If the peer is silent too, use the length of that silence.
     const isCurrent = members.membership.hasRecentHeartbeat(origin.replicaId, clock.nowMs());
-    const apartMs = isCurrent ? (ours?.silentMs ?? 0) : silentMs;
+    const apartMs = Math.min(
+      isCurrent ? (ours?.silentMs ?? 0) : silentMs,
+      members.membership.lowerEpochAgeMs(origin.replicaId, clock.nowMs()),
+    );
     const isApart = apartMs >= DISCONNECT_GRACE_MS && !this.#wasWithTheOthers(origin.replicaId);
     if (this.#options.missing.isDown(origin.replicaId) || isApart) return Number.POSITIVE_INFINITY;
     return ours?.epoch === this.#options.own.log.origin.epoch ? ours.seq : -1;

@@ -100,6 +100,10 @@ export class ClusterMembers {
     return Math.min(...agesMs.filter((ageMs) => ageMs >= 0));
   }
 
+  get wasJustPaused(): boolean {
+    return this.membership.wasJustPaused(this.#clock.nowMs());
+  }
+
   get hearsAny(): boolean {
     return !this.membership.isIsolated && this.list().some(({ state }) => state === "alive");
   }

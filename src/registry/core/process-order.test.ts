@@ -17,6 +17,7 @@ const QUIET = { upserted() {}, removed() {}, serviceChanged() {}, written() {}, 
 /** A replica without contact with other replicas. */
 class Replica {
   readonly registry: Registry;
+  wasJustPaused = false;
 
   constructor(replicaId: string) {
     const others = {
@@ -24,6 +25,7 @@ class Replica {
       hearsEveryone: () => false,
       hasClockWitness: () => false,
       mayLackMs: () => Number.POSITIVE_INFINITY,
+      wasJustPaused: () => this.wasJustPaused,
     };
     this.registry = new Registry(QUIET, { self: { replicaId, epoch: 1 }, others });
   }
@@ -108,6 +110,15 @@ test("an older process that is new to this replica can register only after the n
 test("a lease token from the future is rejected by a replica that cannot verify its clock", () => {
   const claim = { firstRegisteredHlc: 1_024 * at(3_600).wallMs };
   expect(new Replica("one").register(1, 1, claim)).toBe("undated");
+});
+
+test("just after a pause, a replica accepts only processes whose age it knows", () => {
+  const one = new Replica("one");
+  one.register(1, 1);
+  one.wasJustPaused = true;
+  expect(one.register(1, 2)).toBe("registered");
+  expect(one.register(2, 3)).toBe("undated");
+  expect(one.register(2, 4, { firstRegisteredHlc: 1_024 * at(3).wallMs })).toBe("registered");
 });
 
 test("a silent process keeps its instance id while it may be attached to an unreachable replica", () => {

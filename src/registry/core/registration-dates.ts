@@ -11,6 +11,12 @@ const UNDATED: RegisterRefusal = {
     "the lease token is dated after this replica's clock, and it hears no other replica to tell which is right; try again, or at another replica",
 };
 
+const DELAYED: RegisterRefusal = {
+  kind: "undated",
+  message:
+    "this replica was paused, so it cannot tell when the registration was sent; try again, or at another replica",
+};
+
 /** Assigns registration timestamps, so that all replicas order processes identically, in any order of arrival. */
 export class RegistrationTimes {
   readonly #hlc: HybridClock;
@@ -44,14 +50,19 @@ export class RegistrationTimes {
   /**
    * Rejects a lease token dated in the future if this replica cannot verify its clock against a peer. Accepting it
    * would re-date the process at every replica, although the local clock may be the wrong one.
+   *
+   * Also rejects a new process just after a pause. Its request may be older than a process that has registered at a
+   * peer since, and a client that still waits sends it again. A manual registration has no client that does so.
    */
   refusalOf(
-    { firstRegisteredHlc: claimed }: RegisterInput,
+    { firstRegisteredHlc: claimed, instance }: RegisterInput,
     known: ProcessState | undefined,
     time: { readonly wallMs: number },
   ): RegisterRefusal | undefined {
-    if (claimed === undefined || known !== undefined || claimed <= hlcAt(time.wallMs))
-      return undefined;
+    if (known !== undefined) return undefined;
+    if (claimed === undefined)
+      return instance.registrationId !== "" && this.#others?.wasJustPaused() ? DELAYED : undefined;
+    if (claimed <= hlcAt(time.wallMs)) return undefined;
     const isDated =
       this.#hlc.isPlausible(claimed, time.wallMs) || (this.#others?.hasClockWitness() ?? true);
     return isDated ? undefined : UNDATED;

@@ -9,6 +9,8 @@ export interface PeerReachability {
   hasClockWitness(): boolean;
   /** Returns the maximum age of a registration that this replica may not have received yet. */
   mayLackMs(): number;
+  /** Whether this process has just been paused, so that a request may have waited in a socket for seconds. */
+  wasJustPaused(): boolean;
 }
 
 export interface RegistryOptions {

@@ -4,7 +4,7 @@ import type { ReplicaState } from "../../shared/core/replica-state.ts";
 import { adopterOf } from "./adopter.ts";
 import type { Heartbeat, ReplicaControlMessage } from "./messages.ts";
 import { ReplicaHealthScore } from "./own-health.ts";
-import { type MemberView, TrackedReplica } from "./tracked-replica.ts";
+import { hears, type MemberView, TrackedReplica } from "./tracked-replica.ts";
 
 /** The silence after which a replica is suspect: five lost heartbeats. */
 export const SUSPECT_AFTER_MS = 5_000;
@@ -14,6 +14,9 @@ export const MEMBERSHIP_TICK_MS = 1_000;
 
 /** A longer gap between two ticks means that this process was paused. */
 const PAUSED_AFTER_MS = 2 * MEMBERSHIP_TICK_MS;
+
+/** How long the process needs to read what arrived during a pause. */
+const BACKLOG_MS = 250;
 
 /**
  * How long a replica assumes that it is partitioned when most peers fall silent at once. After this time with a working
@@ -74,6 +77,7 @@ export class Membership {
   /** The last time at which at least half of the peers were reachable. */
   #majorityHeardMs = 0;
   #lastTickMs: number;
+  #resumedAtMs = Number.NEGATIVE_INFINITY;
   /** The last time at which this replica was not isolated. */
   #contactMs: number;
   /** Another process with our id, and the time of its last heartbeat. */
@@ -125,6 +129,20 @@ export class Membership {
     return member !== undefined && member.heartbeatAgeMs(nowMs) < SUSPECT_AFTER_MS;
   }
 
+  /** The time since a run of the replica with a lower epoch, whose heartbeats are ignored, last heard this replica. */
+  lowerEpochAgeMs(replicaId: string, nowMs: number): number {
+    return this.#members.get(replicaId)?.lowerEpochAgeMs(nowMs) ?? Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * Whether peers may have acted during a pause that has just ended. Also true before `tick` has noticed the pause,
+   * because a resumed process may read its sockets first.
+   */
+  wasJustPaused(nowMs: number): boolean {
+    if (this.#members.size === 0) return false;
+    return nowMs - this.#lastTickMs > PAUSED_AFTER_MS || nowMs - this.#resumedAtMs < BACKLOG_MS;
+  }
+
   /** The live replicas, this one included. */
   liveIds(): string[] {
     const others = [...this.#members.values()].filter(({ isLive }) => isLive);
@@ -148,6 +166,11 @@ export class Membership {
     if (member !== undefined) {
       const kind = member.recordHeartbeat(heartbeat, nowMs, wallMs);
       member.measureRoundTrip(heartbeat, this.#self, nowMs);
+      if (
+        heartbeat.origin.epoch < member.origin.epoch &&
+        hears(heartbeat, this.#self, SUSPECT_AFTER_MS)
+      )
+        member.recordLowerEpoch(nowMs);
       return kind === undefined ? [] : [{ kind, member: origin }];
     }
     if (this.#members.size >= MAX_MEMBERS) return [];
@@ -184,6 +207,7 @@ export class Membership {
     this.health.tick();
     if (lateMs > PAUSED_AFTER_MS - MEMBERSHIP_TICK_MS) {
       this.#rearm(nowMs);
+      this.#resumedAtMs = nowMs;
       changes.push({ kind: "paused", forMs: lateMs });
     }
     changes.push(...this.#checkIsolation(nowMs), ...this.#checkMembers(nowMs));

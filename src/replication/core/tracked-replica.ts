@@ -22,12 +22,25 @@ export interface MemberView {
   readonly mostClockOffsetMs?: number;
 }
 
+/** Whether the heartbeat reports a message from the given replica within the last `withinMs`. */
+export function hears(
+  { received }: Heartbeat,
+  { replicaId, epoch }: ReplicaRun,
+  withinMs: number,
+): boolean {
+  return received.some(
+    (position) =>
+      position.replicaId === replicaId && position.epoch === epoch && position.silentMs < withinMs,
+  );
+}
+
 export class TrackedReplica {
   state: ReplicaState = "alive";
   #heartbeat: Heartbeat;
   #heardMs: number;
   /** When the last heartbeat arrived. Unlike `#heardMs`, it is not reset with the failure timer. */
   #heartbeatAtMs: number;
+  #lowerEpochAtMs = Number.NEGATIVE_INFINITY;
   #clockOffsetMs: number;
   /** The round-trip time of an echoed heartbeat, excluding the time that the member held it. */
   #roundTripMs: number | undefined;
@@ -55,14 +68,17 @@ export class TrackedReplica {
     return nowMs - this.#heartbeatAtMs;
   }
 
-  /** Whether the member's heartbeat reports a message from the given replica within the last `withinMs`. */
-  hears({ replicaId, epoch }: ReplicaRun, withinMs: number): boolean {
-    return this.#heartbeat.received.some(
-      (position) =>
-        position.replicaId === replicaId &&
-        position.epoch === epoch &&
-        position.silentMs < withinMs,
-    );
+  hears(replica: ReplicaRun, withinMs: number): boolean {
+    return hears(this.#heartbeat, replica, withinMs);
+  }
+
+  /** A replica that restarts with a clock in the past uses a lower epoch for some seconds, and accepts clients meanwhile. */
+  recordLowerEpoch(nowMs: number): void {
+    this.#lowerEpochAtMs = nowMs;
+  }
+
+  lowerEpochAgeMs(nowMs: number): number {
+    return nowMs - this.#lowerEpochAtMs;
   }
 
   /** Call after `recordHeartbeat`. */

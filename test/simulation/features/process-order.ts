@@ -1,6 +1,7 @@
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { RegistrationTimes } from "../../../src/registry/core/registration-dates.ts";
 import { ClusterMembers } from "../../../src/replication/cluster-members.ts";
+import { Membership } from "../../../src/replication/core/membership.ts";
 import { TrackedReplica } from "../../../src/replication/core/tracked-replica.ts";
 import { NO_LINK_FAULTS } from "../../support/replication/fake-bus-network.ts";
 import { patchGetter, patchMember, SUPERSEDED_BY_EARLIER } from "../breaks.ts";
@@ -34,6 +35,11 @@ export const PROCESS_ORDER_FEATURE: SimFeature<"redeploy" | "slow_bus" | "moved_
     "token-date": {
       violation: SUPERSEDED_BY_EARLIER,
       plant: () => plantDates((given) => [given, undefined]),
+    },
+    /** Injected bug: a replica accepts the registrations that have waited in its sockets during a pause as new. */
+    "register-after-pause": {
+      violation: SUPERSEDED_BY_EARLIER,
+      plant: () => patchMember(Membership.prototype, "wasJustPaused", () => false),
     },
     /** Injected bug: a superseded process that registers again is treated as the newest process. */
     "return-as-newest": {

@@ -14,6 +14,12 @@ export const ANNOUNCEMENT_REGRESSIONS: Readonly<Record<string, DetectableFault>>
     violation: ANNOUNCED_EARLY,
     plant: () => patchMember(Membership.prototype, "hasRecentHeartbeat", () => true),
   },
+  /** A peer that restarted with a clock in the past counts as out of contact since its former run. */
+  "ready-despite-lower-epoch": {
+    violation: ANNOUNCED_EARLY,
+    plant: () =>
+      patchMember(Membership.prototype, "lowerEpochAgeMs", () => Number.POSITIVE_INFINITY),
+  },
   /** A raised epoch starts with an empty log, so a peer that has loaded nothing seems to have every change. */
   "ready-after-raised-epoch": {
     violation: ANNOUNCED_EARLY,
