@@ -94,9 +94,19 @@ export class DrainWaiter {
     const outSince = view?.outSince(query) ?? endedSince;
     const replacement = view ? this.#replacement(query, view, agents) : NO_REPLACEMENT;
     const isReplaced = replacement.state === "known";
+    const startUp = wait.startUpBlockers();
+    const expectsAgents = view !== undefined && startUp.length > 0;
     const blockers = [
-      ...drainBlockers({ ...query, agents, replicaId, hasEnded, replacement, outSince }),
-      ...wait.startUpBlockers(),
+      ...drainBlockers({
+        ...query,
+        agents,
+        expectsAgents,
+        replicaId,
+        hasEnded,
+        replacement,
+        outSince,
+      }),
+      ...startUp,
       ...(view === undefined || outSince === undefined
         ? []
         : conditions.flatMap(

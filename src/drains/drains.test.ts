@@ -281,7 +281,8 @@ describe("a drain", () => {
     clock = new FakeClock();
     plane = aControlPlane(clock, { settleAfterMs: 30_000 });
     plane.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
-    expect(reasons((await drain(0)).answer)).toEqual(["cp not-settled"]);
+    // Callers that connect later would keep using the last endpoint, so its agent need not wait for them.
+    expect(reasons((await drain(0)).answer)).toEqual(["cp last-endpoint", "cp not-settled"]);
     const box = await drain(60_000);
     clock.advance(14_000);
     void plane.replica.renew([aLeaseKey("a")]);
@@ -290,6 +291,14 @@ describe("a drain", () => {
     clock.advance(3_000);
     await settlePromises();
     expect(box.answer?.outcome).toBe("safe");
+  });
+
+  test("before the replica has settled, an instance that has a replacement is not the last endpoint", async () => {
+    clock = new FakeClock();
+    plane = aControlPlane(clock, { settleAfterMs: 30_000 });
+    plane.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
+    plane.replica.register(aRegisterInput({ id: "b", registrationId: "rb" as never }));
+    expect(reasons((await drain(0)).answer)).toEqual(["cp not-settled"]);
   });
 
   test("a drain of an unknown instance or a superseded registration is rejected", async () => {

@@ -54,6 +54,8 @@ export interface DrainBarrierInput {
   readonly replacement: Replacement;
   /** All agents that may send to the service. */
   readonly agents: readonly ServiceAgent[];
+  /** Whether further agents may send to the service, and have not connected since the replica started. */
+  readonly expectsAgents?: boolean;
   readonly replicaId: string;
 }
 
@@ -80,7 +82,7 @@ export function drainBlockers(input: DrainBarrierInput): Blocker[] {
       cause: "drain-not-arrived",
       agentCount: agents.filter(isConnected).length,
     });
-  if (agents.length > 0 && replacement.state !== "known")
+  if ((agents.length > 0 || input.expectsAgents) && replacement.state !== "known")
     blockers.push({ id, cause: "no-replacement" });
   return replacement.state === "blocked" ? [...blockers, ...replacement.blockers] : blockers;
 }
