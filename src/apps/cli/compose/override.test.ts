@@ -212,12 +212,24 @@ test.each<[string, object, object, boolean]>([
     false,
   ],
   ["28.5.2", runs("node server.js --worker 2"), {}, false],
+  ["28.5.2", runs("node /work/server.js"), {}, false],
+  ["28.5.2", runs("node /srv/worker/queue-api.js"), {}, false],
+  ["28.5.2", runs("prisma migrate deploy && node server.js"), {}, false],
+  ["28.5.2", runs("python manage.py migrate"), {}, true],
+  ["28.5.2", runs("node dist/worker.js"), {}, true],
   ["28.5.2", runs("celery -A shop beat"), {}, true],
 ])("on Engine %s, the service %j with %j joins: %s", async (engine, a, options, joins) => {
   const host = new FakeComposeHost();
   host.versions = { engine, compose: "2.33.1" };
   const { written, found } = await generate({ a, "mail-worker": {} }, { host, ...options });
   expect(["a" in written, found["host-name-moves"]]).toEqual([joins, joins ? undefined : "a"]);
+});
+
+test("only the end of a service's name shows a worker", async () => {
+  const host = new FakeComposeHost();
+  host.versions = { engine: "28.5.2", compose: "2.33.1" };
+  const { found } = await generate({ "queue-api": {}, worker_2: {} }, { host });
+  expect(found["host-name-moves"]).toBe("queue-api");
 });
 
 test("a service is left out if Traefik could use several of its networks", async () => {

@@ -1,8 +1,8 @@
 import { LABEL_PREFIX } from "../../../agent/docker/core/container.ts";
 import { NETWORK_NAME } from "../../../agent/docker/core/subnet.ts";
-import { isDockerProxy, WORKER } from "./known-software.ts";
+import { isDockerProxy, isWorker } from "./known-software.ts";
 import { commandsOf, listensEverywhere } from "./port-evidence.ts";
-import { choosePorts } from "./ports.ts";
+import type { PortChoice } from "./ports.ts";
 import {
   type Attachment,
   type HostFacts,
@@ -36,7 +36,10 @@ export type Exclusion = keyof typeof EXCLUSIONS;
 
 const ADDRESS_COMMAND = /\bhostname (-[iI]|--ip-address|--all-ip-addresses)\b/;
 
-export interface ExclusionOptions {
+export interface ExclusionContext {
+  readonly project: Project;
+  readonly host: HostFacts;
+  readonly choices: ReadonlyMap<Service, PortChoice>;
   /** The services for which the user has ruled out the risks of a second address. */
   readonly included: readonly string[];
   /** Lists the networks that a service keeps when it joins, if the given services stay outside. */
@@ -46,26 +49,26 @@ export interface ExclusionOptions {
   ) => readonly Attachment[];
 }
 
-export function findExclusions(
-  project: Project,
-  host: HostFacts,
-  { included, keptNetworksOf }: ExclusionOptions,
-): Map<Service, Exclusion> {
+/** A service that could join, given the services that already stay outside. */
+interface Candidate extends PortChoice {
+  readonly service: Service;
+  readonly kept: readonly Attachment[];
+  readonly outsiders: readonly Service[];
+}
+
+export function findExclusions(context: ExclusionContext): Map<Service, Exclusion> {
+  const { choices, included, keptNetworksOf } = context;
   const excluded = new Map<Service, Exclusion>();
   // A service that is left out calls its neighbours directly, which can leave them out too.
   for (let known = -1; known < excluded.size; ) {
     known = excluded.size;
-    for (const service of project.services.filter((one) => !excluded.has(one))) {
+    for (const [service, choice] of choices) {
+      if (excluded.has(service)) continue;
       const outsiders = [...excluded.keys()];
+      const candidate = { ...choice, service, kept: keptNetworksOf(service, outsiders), outsiders };
       const risk = included.includes(service.name)
         ? undefined
-        : secondAddressRiskOf(
-            service,
-            keptNetworksOf(service, outsiders),
-            project,
-            host,
-            outsiders,
-          );
+        : secondAddressRiskOf(candidate, context);
       const exclusion = obstacleOf(service) ?? risk;
       if (exclusion !== undefined) excluded.set(service, exclusion);
     }
@@ -88,12 +91,11 @@ function obstacleOf({ labels, networks, networkMode, isProvider }: Service): Exc
 }
 
 function secondAddressRiskOf(
-  service: Service,
-  kept: readonly Attachment[],
-  project: Project,
-  host: HostFacts,
-  outsiders: readonly Service[],
+  candidate: Candidate,
+  context: ExclusionContext,
 ): Exclusion | undefined {
+  const { service, kept } = candidate;
+  const { project, host } = context;
   const { healthCheck, mountsDockerSocket } = service;
   const image = host.images.get(service.image);
   if (mountsDockerSocket || isDockerProxy(service.image)) return "docker-api";
@@ -102,21 +104,17 @@ function secondAddressRiskOf(
   if ([...commandsOf(service, image), check.join(" ")].some((one) => ADDRESS_COMMAND.test(one)))
     return "own-address";
   if (kept.length === 0 || listensEverywhere(service, image)) return undefined;
-  return singleAddressRiskOf(service, kept, project, host, outsiders);
+  return singleAddressRiskOf(candidate, context);
 }
 
 /** Finds what would break if the service's server listened on only one of its addresses. */
 function singleAddressRiskOf(
-  service: Service,
-  kept: readonly Attachment[],
-  project: Project,
-  host: HostFacts,
-  outsiders: readonly Service[],
+  { service, ports, whyNone, kept, outsiders }: Candidate,
+  { project, host }: ExclusionContext,
 ): Exclusion | undefined {
-  const image = host.images.get(service.image);
-  const { ports, whyNone } = choosePorts(service, image, project);
-  const isWorker = [service.name, ...commandsOf(service, image)].some((one) => WORKER.test(one));
-  if (whyNone === "unknown" && isWorker && !hasTraefikLabels(service)) return undefined;
+  const commands = commandsOf(service, host.images.get(service.image));
+  if (whyNone === "unknown" && isWorker(service.name, commands) && !hasTraefikLabels(service))
+    return undefined;
   const hasOtherDriver = kept.some(
     ({ isBridge, name }) => !isBridge || host.otherDriverNetworks.includes(name),
   );

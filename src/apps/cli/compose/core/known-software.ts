@@ -62,9 +62,19 @@ export const SCHEME_PORTS: ReadonlyMap<string, number> = new Map(
 export const HTTP_SERVER: RegExp =
   /(^|[\s/])(gunicorn|uvicorn|daphne|waitress-serve|runserver|flask( \S+)* run|fastapi (run|dev)|puma|rails s(erver)?|next (start|dev)|artisan serve|php -S|http\.server)(\s|$)/;
 
-/** The words in the name or command of a service that accepts no connections. */
-export const WORKER: RegExp =
-  /(?<![a-z]|--)(work(er)?|celery|sidekiq|queue|consumer|scheduler|cron|migrat(e|ions?))(?![a-z])/i;
+/** The end of the name of a service that accepts no connections. In `queue-api`, the same word names a server. */
+const WORKER_NAME =
+  /(^|[-_.])(workers?|celery|sidekiq|queue|consumers?|scheduler|cron|migrat(e|ions?))([-_.]?\d+)?$/i;
+
+/** A program, script or subcommand that accepts no connections. A directory or a flag of that name shows nothing. */
+const WORKER_COMMAND =
+  /(^|[\s/])((worker|consumer|scheduler|migrate)(\.(py|[cm]?js|ts|rb|php|sh))?|celery|sidekiq|crond?|(queue|schedule):work|db:migrate)(\s|$)/i;
+
+export function isWorker(name: string, commands: readonly string[]): boolean {
+  // A container may run a migration before its server.
+  const last = commands.findLast((one) => one !== "") ?? "";
+  return WORKER_NAME.test(name) || WORKER_COMMAND.test(last);
+}
 
 /** Servers whose official images listen on all addresses. */
 const WILDCARD_SERVER =

@@ -63,7 +63,8 @@ export function planOverride(project: Project, host: HostFacts, options: PlanOpt
     );
     return sharedNetworks(service.networks, needed);
   };
-  const exclusions = findExclusions(project, host, { included: options.included, keptNetworksOf });
+  const { included } = options;
+  const exclusions = findExclusions({ project, host, choices, included, keptNetworksOf });
   const joining = [...choices].filter(([service]) => !exclusions.has(service));
   const members = joining.map(([service, choice]): Member => {
     const keptNetworks = keptNetworksOf(service, [...exclusions.keys()]);
