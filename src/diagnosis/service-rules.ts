@@ -73,7 +73,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
         if (instances.length === 0)
           return [
             {
-              what: "The service has no instance left, but clients still send requests.",
+              what: "The service has no instance left, and its latest requests failed.",
               fix: list,
             },
           ];
