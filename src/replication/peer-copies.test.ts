@@ -7,6 +7,7 @@ import type { ControlPlane } from "../apps/control-plane/start.ts";
 import { noRegistryStore } from "../registry/store/no-registry-store.ts";
 import type { LoadedState, RegistryStore } from "../registry/store/registry-store.ts";
 import type { RegistrationId } from "../shared/core/names.ts";
+import { PeerInstanceBackup } from "./peer-copies.ts";
 
 function aDisk(): RegistryStore {
   let saved: LoadedState = noRegistryStore.load();
@@ -156,6 +157,25 @@ test("a replica that starts while its peers are down serves no lists for 30 s", 
   expect(discovery.awaitsPeers).toBe(true);
   await cluster.pass(6_000, 250);
   expect(discovery.awaitsPeers).toBe(false);
+});
+
+test("saved copies are merged while they are decoded, so that a nearly full heap needs no second registry", () => {
+  const events: string[] = [];
+  const decode = ([index]: Uint8Array) => {
+    events.push(`decode ${index}`);
+    const entry = { service: "default/orders", id: `${index}`, state: [aProcessState()] };
+    return { type: "changes", entries: [entry] };
+  };
+  const merge = ({ id }: { id: string }) => ({ isNews: events.push(`merge ${id}`) === 0 });
+  const options = {
+    codec: { decode },
+    replicator: { incoming: { merge } },
+    registry: { replicaId: "one", records: { retentionMs: 60_000, stateOf: () => [] } },
+    clock: { wallMs: () => 0 },
+  };
+  const peerCopies = { savedAtWallMs: 0, messages: [Uint8Array.of(0), Uint8Array.of(1)] };
+  new PeerInstanceBackup(options as never, { peerCopies, journal: [] }).restore([], false);
+  expect(events.slice(-4)).toEqual(["decode 0", "merge 0", "decode 1", "merge 1"]);
 });
 
 test("a saved copy does not replace the live process of an id that has had too many processes to remember", async () => {

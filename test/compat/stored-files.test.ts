@@ -183,6 +183,12 @@ describe("files written by earlier commits", () => {
     expect(await draining()).toEqual(["drained"]);
   });
 
+  test("a server restores the node maintenance that commit f18910867 wrote for Consul's API", async () => {
+    const { consul } = await serving("f18910867/snapshot", "f18910867/policies");
+    const checks = await get(consul, "/v1/agent/checks");
+    expect(checks).toMatchObject({ _node_maintenance: { Notes: "rewiring" } });
+  });
+
   test.each([["4259898/consul", "4259898/snapshot"], ["cce5ef6/journal-00000001.log"]])(
     "a server restores Consul services and checks from %s",
     async (...files) => {
