@@ -37,6 +37,8 @@ export class XdsStream implements XdsSession, ParentXdsStream {
   #isSentAway = false;
   /** Whether a proxy has received a cluster but may not have its endpoints yet. */
   #isWarming = false;
+  /** The updated clusters whose endpoint lists have not been sent again yet. */
+  readonly #awaitingList = new Set<string>();
 
   /** @param run distinguishes the streams of clients with the same node id, across all replicas */
   constructor(client: XdsClient, sink: XdsSink, context: XdsStreamContext, run: string) {
@@ -150,12 +152,20 @@ export class XdsStream implements XdsSession, ParentXdsStream {
     this.pump();
   }
 
-  /** Resends endpoints after a cluster update, because a client waits for them even if they are unchanged. */
+  /**
+   * Resends endpoints after a cluster update, because a client waits for them even if they are unchanged. The members
+   * follow the list, because Envoy's new cluster sees a collection only after the list has named it.
+   */
   sent(type: XdsType, clusters: ReadonlySet<string>): void {
-    if (type !== "cluster") return;
-    this.#isWarming = true;
-    this.types.get("endpoints")?.repeat(clusters);
-    this.types.get("member")?.repeat(clusters);
+    const members = this.types.get("member");
+    if (type === "cluster") {
+      this.#isWarming = true;
+      if (members !== undefined) for (const cluster of clusters) this.#awaitingList.add(cluster);
+      this.types.get("endpoints")?.repeat(clusters);
+    } else if (type === "endpoints") {
+      const listed = [...clusters].filter((cluster) => this.#awaitingList.delete(cluster));
+      if (listed.length > 0) members?.repeat(new Set(listed));
+    }
   }
 
   end(): void {

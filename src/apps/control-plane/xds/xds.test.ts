@@ -120,6 +120,21 @@ test("endpoints are sent again after their xDS cluster's settings change", async
   ]);
 });
 
+test("an updated cluster gets its members after its endpoint list, even if that list must wait for an acknowledgement", async () => {
+  register(1);
+  const client = anEnvoyXdsClient(plane);
+  const change = { etag: "", isValidateOnly: false, requestId: "" };
+  for (const balancing of ["random", "least_request"]) {
+    const policy = { namespace: "default", service: "orders", balancing };
+    await plane.access.policies.apply({ name: "me", peer: "" }, policy, change);
+    clock.advance(10);
+    client.ack("cluster").ack("member");
+  }
+  client.ack("endpoints");
+  const types = client.answers.map(({ type }) => type);
+  expect(types.slice(6)).toEqual(["cluster", "endpoints", "member"]);
+});
+
 test("a proxy receives only the changed endpoint, and gets a new endpoint list only when the endpoint groups change", async () => {
   register(1, 2);
   const proxy = anEnvoyXdsClient(plane);
