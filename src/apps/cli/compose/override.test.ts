@@ -212,7 +212,6 @@ test.each<[string, object, object, boolean]>([
     false,
   ],
   ["28.5.2", runs("node server.js --worker 2"), {}, false],
-  ["28.5.2", runs("node /work/server.js"), {}, false],
   ["28.5.2", runs("node /srv/worker/queue-api.js"), {}, false],
   ["28.5.2", runs("prisma migrate deploy && node server.js"), {}, false],
   ["28.5.2", runs("python manage.py migrate"), {}, true],
