@@ -88,7 +88,9 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       );
       const latest = await resources("a");
       await Promise.all([b.end("SIGKILL"), again.end()]);
-      await expect(found()).rejects.toThrow("add --alone");
+      // The repeated command changes nothing, and so prints no token.
+      expect(await found()).toBe("");
+      await expect(found(`--advertise=${at("b")}`)).rejects.toThrow("add --alone");
       await found("--alone");
       const rebuilt = start("a");
       expect(await resources("a")).toEqual(latest);
