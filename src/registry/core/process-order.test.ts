@@ -112,10 +112,10 @@ test("a lease token from the future is rejected by a replica that cannot verify 
   expect(new Replica("one").register(1, 1, claim)).toBe("undated");
 });
 
-test("just after a pause, a replica accepts only processes whose age it knows", () => {
+test("just after a pause, a replica lets no process of unknown age take an id that is in use", () => {
   const one = new Replica("one");
-  one.register(1, 1);
   one.wasJustPaused = true;
+  expect(one.register(1, 1)).toBe("registered");
   expect(one.register(1, 2)).toBe("registered");
   expect(one.register(2, 3)).toBe("undated");
   expect(one.register(2, 4, { firstRegisteredHlc: 1_024 * at(3).wallMs })).toBe("registered");

@@ -53,15 +53,19 @@ export class RegistrationTimes {
    *
    * Also rejects a new process just after a pause. Its request may be older than a process that has registered at a
    * peer since, and a client that still waits sends it again. A manual registration has no client that does so.
+   * An unused instance id is accepted, because a burst of new instances delays the replica as a pause does.
    */
   refusalOf(
     { firstRegisteredHlc: claimed, instance }: RegisterInput,
     known: ProcessState | undefined,
     time: { readonly wallMs: number },
+    newest: ProcessState | undefined,
   ): RegisterRefusal | undefined {
     if (known !== undefined) return undefined;
-    if (claimed === undefined)
-      return instance.registrationId !== "" && this.#others?.wasJustPaused() ? DELAYED : undefined;
+    if (claimed === undefined) {
+      const mayDisplace = newest !== undefined && instance.registrationId !== "";
+      return mayDisplace && this.#others?.wasJustPaused() ? DELAYED : undefined;
+    }
     if (claimed <= hlcAt(time.wallMs)) return undefined;
     const isDated =
       this.#hlc.isPlausible(claimed, time.wallMs) || (this.#others?.hasClockWitness() ?? true);

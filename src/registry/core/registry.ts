@@ -154,7 +154,7 @@ export class Registry {
     const firstHlc = known?.firstHlc ?? believed;
     const refusal =
       findRegisterConflict({ key, instance, registrationId, state, firstHlc }) ??
-      this.dates.refusalOf(input, known, time) ??
+      this.dates.refusalOf(input, known, time, state[0]) ??
       (record === undefined
         ? checkRegistryLimits(this.#table, this.#limits, key, service, this.#memoryRefusal?.())
         : undefined);
