@@ -160,12 +160,21 @@ export class XdsStream implements XdsSession, ParentXdsStream {
     const members = this.types.get("member");
     if (type === "cluster") {
       this.#isWarming = true;
-      if (members !== undefined) for (const cluster of clusters) this.#awaitingList.add(cluster);
+      if (members !== undefined) this.#awaitLists(clusters);
       this.types.get("endpoints")?.repeat(clusters);
     } else if (type === "endpoints") {
       const listed = [...clusters].filter((cluster) => this.#awaitingList.delete(cluster));
       if (listed.length > 0) members?.repeat(new Set(listed));
     }
+  }
+
+  /** Also forgets the clusters that no longer exist, because their lists will never be sent. */
+  #awaitLists(clusters: ReadonlySet<string>): void {
+    for (const cluster of clusters) this.#awaitingList.add(cluster);
+    const gone = new Set(this.#awaitingList);
+    for (const { topic } of this.types.get("cluster")?.subscriptions.values() ?? [])
+      gone.delete(topic.cluster);
+    for (const cluster of gone) this.#awaitingList.delete(cluster);
   }
 
   end(): void {
