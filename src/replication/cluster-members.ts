@@ -100,8 +100,8 @@ export class ClusterMembers {
     return Math.min(...agesMs.filter((ageMs) => ageMs >= 0));
   }
 
-  get wasJustPaused(): boolean {
-    return this.membership.wasJustPaused(this.#clock.nowMs());
+  get recentPauseMs(): number {
+    return this.membership.recentPauseMs(this.#clock.nowMs());
   }
 
   get hearsAny(): boolean {

@@ -243,7 +243,7 @@ function othersIn(cluster: () => Cluster | undefined): PeerReachability {
     hearsEveryone: () => cluster()?.contact.hearsEveryone ?? false,
     hasClockWitness: () => cluster()?.hasClockWitness ?? false,
     mayLackMs: () => cluster()?.contact.mayLackMs ?? Number.POSITIVE_INFINITY,
-    wasJustPaused: () => cluster()?.members.wasJustPaused ?? false,
+    recentPauseMs: () => cluster()?.members.recentPauseMs ?? 0,
   };
 }
 

@@ -17,7 +17,7 @@ const QUIET = { upserted() {}, removed() {}, serviceChanged() {}, written() {}, 
 /** A replica without contact with other replicas. */
 class Replica {
   readonly registry: Registry;
-  wasJustPaused = false;
+  recentPauseMs = 0;
 
   constructor(replicaId: string) {
     const others = {
@@ -25,7 +25,7 @@ class Replica {
       hearsEveryone: () => false,
       hasClockWitness: () => false,
       mayLackMs: () => Number.POSITIVE_INFINITY,
-      wasJustPaused: () => this.wasJustPaused,
+      recentPauseMs: () => this.recentPauseMs,
     };
     this.registry = new Registry(QUIET, { self: { replicaId, epoch: 1 }, others });
   }
@@ -114,7 +114,7 @@ test("a lease token from the future is rejected by a replica that cannot verify 
 
 test("just after a pause, a replica lets no process of unknown age take an id that is in use", () => {
   const one = new Replica("one");
-  one.wasJustPaused = true;
+  one.recentPauseMs = 3_000;
   expect(one.register(1, 1)).toBe("registered");
   expect(one.register(1, 2)).toBe("registered");
   expect(one.register(2, 3)).toBe("undated");

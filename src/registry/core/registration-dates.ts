@@ -17,6 +17,9 @@ const DELAYED: RegisterRefusal = {
     "this replica was paused, so it cannot tell when the registration was sent; try again, or at another replica",
 };
 
+/** A burst of new instances also delays a replica, but for less than this time. */
+const LONGEST_BURST_MS = 10_000;
+
 /** Assigns registration timestamps, so that all replicas order processes identically, in any order of arrival. */
 export class RegistrationTimes {
   readonly #hlc: HybridClock;
@@ -53,7 +56,7 @@ export class RegistrationTimes {
    *
    * Also rejects a new process just after a pause. Its request may be older than a process that has registered at a
    * peer since, and a client that still waits sends it again. A manual registration has no client that does so.
-   * An unused instance id is accepted, because a burst of new instances delays the replica as a pause does.
+   * An id that is unused here may be in use at a peer, but is rejected only after a pause that no burst explains.
    */
   refusalOf(
     { firstRegisteredHlc: claimed, instance }: RegisterInput,
@@ -63,8 +66,8 @@ export class RegistrationTimes {
   ): RegisterRefusal | undefined {
     if (known !== undefined) return undefined;
     if (claimed === undefined) {
-      const mayDisplace = newest !== undefined && instance.registrationId !== "";
-      return mayDisplace && this.#others?.wasJustPaused() ? DELAYED : undefined;
+      const pauseMs = instance.registrationId === "" ? 0 : (this.#others?.recentPauseMs() ?? 0);
+      return pauseMs > (newest === undefined ? LONGEST_BURST_MS : 0) ? DELAYED : undefined;
     }
     if (claimed <= hlcAt(time.wallMs)) return undefined;
     const isDated =

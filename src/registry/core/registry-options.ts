@@ -9,8 +9,8 @@ export interface PeerReachability {
   hasClockWitness(): boolean;
   /** Returns the maximum age of a registration that this replica may not have received yet. */
   mayLackMs(): number;
-  /** Whether this process has just been paused, so that a request may have waited in a socket for seconds. */
-  wasJustPaused(): boolean;
+  /** Returns the length of a pause that has just ended, or 0. A request may have waited in a socket for that long. */
+  recentPauseMs(): number;
 }
 
 export interface RegistryOptions {

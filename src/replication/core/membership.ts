@@ -77,7 +77,7 @@ export class Membership {
   /** The last time at which at least half of the peers were reachable. */
   #majorityHeardMs = 0;
   #lastTickMs: number;
-  #resumedAtMs = Number.NEGATIVE_INFINITY;
+  #lastPause = { endMs: Number.NEGATIVE_INFINITY, forMs: 0 };
   /** The last time at which this replica was not isolated. */
   #contactMs: number;
   /** Another process with our id, and the time of its last heartbeat. */
@@ -135,12 +135,14 @@ export class Membership {
   }
 
   /**
-   * Whether peers may have acted during a pause that has just ended. Also true before `tick` has noticed the pause,
-   * because a resumed process may read its sockets first.
+   * Returns the length of a pause that has just ended and during which peers may have acted, or 0. The pause counts
+   * before `tick` has noticed it, because a resumed process may read its sockets first.
    */
-  wasJustPaused(nowMs: number): boolean {
-    if (this.#members.size === 0) return false;
-    return nowMs - this.#lastTickMs > PAUSED_AFTER_MS || nowMs - this.#resumedAtMs < BACKLOG_MS;
+  recentPauseMs(nowMs: number): number {
+    if (this.#members.size === 0) return 0;
+    const gapMs = nowMs - this.#lastTickMs;
+    const { endMs, forMs } = this.#lastPause;
+    return Math.max(gapMs > PAUSED_AFTER_MS ? gapMs : 0, nowMs - endMs < BACKLOG_MS ? forMs : 0);
   }
 
   /** The live replicas, this one included. */
@@ -207,7 +209,7 @@ export class Membership {
     this.health.tick();
     if (lateMs > PAUSED_AFTER_MS - MEMBERSHIP_TICK_MS) {
       this.#rearm(nowMs);
-      this.#resumedAtMs = nowMs;
+      this.#lastPause = { endMs: nowMs, forMs: lateMs + MEMBERSHIP_TICK_MS };
       changes.push({ kind: "paused", forMs: lateMs });
     }
     changes.push(...this.#checkIsolation(nowMs), ...this.#checkMembers(nowMs));

@@ -39,7 +39,7 @@ export const PROCESS_ORDER_FEATURE: SimFeature<"redeploy" | "slow_bus" | "moved_
     /** Injected bug: a replica accepts the registrations that have waited in its sockets during a pause as new. */
     "register-after-pause": {
       violation: SUPERSEDED_BY_EARLIER,
-      plant: () => patchMember(Membership.prototype, "wasJustPaused", () => false),
+      plant: () => patchMember(Membership.prototype, "recentPauseMs", () => 0),
     },
     /** Injected bug: a superseded process that registers again is treated as the newest process. */
     "return-as-newest": {

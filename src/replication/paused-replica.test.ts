@@ -1,0 +1,38 @@
+import { expect, test, vi } from "vitest";
+import { aRegisterInput } from "../../test/support/control-plane/control-plane.ts";
+import { FakeCluster } from "../../test/support/replication/fake-cluster.ts";
+import type { RegistrationId } from "../shared/core/names.ts";
+
+/** Returns a replica that has a peer and the instance `used`, and whose timers are `stallMs` late. */
+async function aStalledReplica(stallMs: number) {
+  const cluster = new FakeCluster();
+  const { replica } = cluster.replica("one");
+  cluster.replica("two");
+  await cluster.pass(10_000, 250);
+  const register = (id: string, process: string) =>
+    replica.register(aRegisterInput({ id, registrationId: process as RegistrationId }));
+  register("used", "first");
+  const resumedMs = cluster.clock.nowMs() + stallMs;
+  vi.spyOn(cluster.clock, "nowMs").mockReturnValue(resumedMs);
+  return { replica, register };
+}
+
+test("a replica that a burst has delayed by 5 s accepts the rest of the burst", async () => {
+  const { replica, register } = await aStalledReplica(5_000);
+  for (let i = 0; i < 500; i++) register(`new-${i}`, "first");
+  expect(replica.registry.instanceCount).toBe(501);
+});
+
+test("a timer that is slightly late does not keep a new process from taking an id", async () => {
+  const { register } = await aStalledReplica(500);
+  expect(register("used", "second").instance.registrationId).toBe("second");
+});
+
+test.each([
+  [5_000, "used"],
+  [30_000, "used"],
+  [30_000, "perhaps-used-at-the-peer"],
+])("after a pause of %i ms, a new process for the id %s must try again", async (stallMs, id) => {
+  const { register } = await aStalledReplica(stallMs);
+  expect(() => register(id, "second")).toThrow("this replica was paused");
+});
