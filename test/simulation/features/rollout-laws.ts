@@ -81,16 +81,19 @@ export class RolloutInvariants {
 
   /** Whether every old version recently had no healthy instance at some replica. */
   lackedOld(spec: RolloutSpec): boolean {
-    const sinceMs = this.#world.timeline.nowMs - MAX_LAG_MS;
     return [...this.#healthyAtMs.keys()]
       .filter((one) => one !== spec.to["version"] && !versionsIn(spec).includes(one))
-      .every((one) => (this.#lackingAtMs.get(one) ?? Number.NEGATIVE_INFINITY) > sinceMs);
+      .every((one) => this.#lacked(one));
   }
 
   /** Whether the new version recently had no healthy instance at some replica. */
   lackedNew({ to }: RolloutSpec): boolean {
+    return this.#lacked(`${to["version"]}`);
+  }
+
+  /** A version was also lacking until its first instance appeared. */
+  #lacked(version: string): boolean {
     const { nowMs } = this.#world.timeline;
-    const version = `${to["version"]}`;
     const atMs = this.#lackingAtMs.get(version) ?? this.#appearedAtMs.get(version) ?? nowMs;
     return nowMs - atMs < MAX_LAG_MS;
   }
