@@ -53,6 +53,23 @@ describe("settled updates are authoritative", () => {
   });
 });
 
+test.each([
+  { others: [], held: true },
+  { others: [ENDPOINT_C], held: false },
+])(
+  "if a settled replica lists an evicted process beside a draining one, the set reports held: $held",
+  ({ others, held }) => {
+    const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
+    set.apply(aDelta(1, [ENDPOINT_A], { removals: [aRemoval("b", "evicted")] }), TEST_EPOCH);
+    const listed = [ENDPOINT_A_DRAINING, ENDPOINT_B, ...others];
+    expect(set.apply(aSnapshot(listed, { version: 3 }), TEST_EPOCH).held).toBe(held);
+    expect(endpointIds(set)).not.toContain("b");
+    expect(set.apply(aSnapshot([ENDPOINT_A_DRAINING], { version: 4 }), TEST_EPOCH).held).toBe(
+      false,
+    );
+  },
+);
+
 describe("unsettled updates are merged into the set", () => {
   test.each([
     {

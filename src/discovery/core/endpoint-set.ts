@@ -1,3 +1,4 @@
+import { DRAINING_RANK, endpointRank } from "../../balancing/core/endpoint-class.ts";
 import {
   digestAdd,
   digestRemove,
@@ -362,8 +363,22 @@ export class EndpointSet {
 
   #result(outcome: EndpointUpdateResult["outcome"], effects: Effects): EndpointUpdateResult {
     const digestMismatch = this.#mismatchCount >= MISMATCHES_UNTIL_ALARM;
-    return { outcome, ...effects, digestMismatch, held: this.#heldCount > 0 };
+    const held = this.#heldCount > 0 || this.#ignoresReplacement();
+    return { outcome, ...effects, digestMismatch, held };
   }
+
+  /**
+   * Whether requests still go to a draining endpoint, because the agent refuses every replacement that the server lists.
+   * Even a settled server can list an ended process, for example after it was restored from a backup.
+   */
+  #ignoresReplacement(): boolean {
+    if (!this.#draining?.size || this.find(replacesDraining) !== undefined) return false;
+    return [...this.#slots.values()].some(({ listed }) => listed && replacesDraining(listed));
+  }
+}
+
+function replacesDraining(endpoint: Endpoint): boolean {
+  return endpointRank(endpoint) < DRAINING_RANK;
 }
 
 interface Effects {

@@ -1,3 +1,4 @@
+import { EndpointSet } from "../../../src/discovery/core/endpoint-set.ts";
 import { Subscription } from "../../../src/discovery/core/subscription.ts";
 import type { PeerReport } from "../../../src/drains/core/drain-verdict.ts";
 import { PeerDrainPoller } from "../../../src/drains/drain-polls.ts";
@@ -13,6 +14,8 @@ export const DRAIN_REGRESSIONS: Readonly<Record<string, DetectableFault>> = {
     violation: SAFE_BUT_PICKED,
     plant: () => patchGetter(Subscription.prototype, "keepsOldEndpoints", () => false),
   },
+  /** A drain counts a replacement that an agent refuses, because a restore has undone the replacement's eviction. */
+  "safe-by-refused-replacement": { violation: SAFE_BUT_PICKED, plant: plantSilentRefusal },
   /** After a pause, a replica takes the earlier answers of its peers for current ones. */
   "safe-by-old-answer": {
     violation: /is SAFE and \S+ has \d+ requests there/,
@@ -24,6 +27,13 @@ export const DRAIN_REGRESSIONS: Readonly<Record<string, DetectableFault>> = {
     plant: () => patchMember(OwnerCalls.prototype, "unmet", () => []),
   },
 };
+
+function plantSilentRefusal(): () => void {
+  const { apply } = EndpointSet.prototype;
+  return patchMember(EndpointSet.prototype, "apply", function (this: EndpointSet, update, epoch) {
+    return { ...apply.call(this, update, epoch), held: this.heldCount > 0 };
+  });
+}
 
 function plantOldAnswers(): () => void {
   const { reports } = PeerDrainPoller.prototype;
