@@ -10,6 +10,12 @@ import type { ReadySpan } from "./pod-history.ts";
  */
 const FAULT_ALLOWANCE = 2;
 
+/**
+ * While agents are added or removed, some calls go through Kubernetes by design. A busy kube-proxy may send them to an
+ * injected pod for this long after the pod has left its Service.
+ */
+const STALE_RULES_MS = 6_000;
+
 /** With fewer answers from a Service, the callers of a side did not run. */
 const MIN_ANSWERS = 20;
 
@@ -33,6 +39,8 @@ export interface OperationFacts {
   readonly hasEarlierAgents?: true;
   /** The Gateway is deleted, because in a strict mesh it cannot call pods without agents. */
   readonly lacksGateway?: true;
+  /** Whether a Service has pods with and without agents during the operation. */
+  readonly changesAgents?: boolean;
   /** Whether an agent of `sticky` has warned, during the operation, that only some of its Service's pods have agents. */
   readonly isAffinityReported?: boolean;
 }
@@ -107,10 +115,15 @@ function judgeService(
   const isReported = service === "sticky" && facts.isAffinityReported === true;
   const reported = all.lost.filter(({ startMs }) => isReported && startMs < settledMs);
   const injected = { ...all, lost: all.lost.filter((call) => !reported.includes(call)) };
-  const bypassed = injected.calls.filter(
-    (call) =>
-      isPromised(call) && call.hasAgent && call.answer?.hasAgent && !call.answer.isAuthenticated,
-  );
+  const followsStaleRules = ({ answer, startMs, endMs }: Call) =>
+    facts.changesAgents === true &&
+    allSpans.some(
+      ({ pod, untilMs }) =>
+        pod === answer?.pod && untilMs < endMs && startMs < untilMs + STALE_RULES_MS,
+    );
+  const bypassed = injected.calls
+    .filter(({ hasAgent, answer }) => hasAgent && answer?.hasAgent && !answer.isAuthenticated)
+    .filter((call) => isPromised(call) && !followsStaleRules(call));
   return {
     service,
     plain,

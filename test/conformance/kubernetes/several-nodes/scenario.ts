@@ -90,10 +90,15 @@ export function scenario(
       const facts = await perform(operation, { group, site, history }, problems);
       // The next operation begins at once, so that every call belongs to an operation.
       const judged = delay(RECORDED_MS).then(() => {
+        const changesAgents = CHANGING_AGENTS.includes(facts.name);
         const isAffinityReported =
-          CHANGING_AGENTS.includes(facts.name) &&
+          changesAgents &&
           hasAgentLogged(stage, "sticky", "also has pods without an agent", facts.startMs);
-        const verdict = judge({ ...facts, isAffinityReported }, readCalls(), history.spans);
+        const verdict = judge(
+          { ...facts, changesAgents, isAffinityReported },
+          readCalls(),
+          history.spans,
+        );
         stage.note(describeVerdict(verdict));
         return verdict;
       });
