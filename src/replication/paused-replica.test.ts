@@ -12,9 +12,13 @@ async function aStalledReplica(stallMs: number) {
   const register = (id: string, process: string) =>
     replica.register(aRegisterInput({ id, registrationId: process as RegistrationId }));
   register("used", "first");
-  const resumedMs = cluster.clock.nowMs() + stallMs;
-  vi.spyOn(cluster.clock, "nowMs").mockReturnValue(resumedMs);
-  return { replica, register };
+  const nowMs = cluster.clock.nowMs.bind(cluster.clock);
+  let lostMs = stallMs;
+  vi.spyOn(cluster.clock, "nowMs").mockImplementation(() => nowMs() + lostMs);
+  const stall = (ms: number) => {
+    lostMs += ms;
+  };
+  return { cluster, replica, register, stall };
 }
 
 test("a replica that a burst has delayed by 5 s accepts the rest of the burst", async () => {
@@ -35,4 +39,18 @@ test.each([
 ])("after a pause of %i ms, a new process for the id %s must try again", async (stallMs, id) => {
   const { register } = await aStalledReplica(stallMs);
   expect(() => register(id, "second")).toThrow("this replica was paused");
+});
+
+test("a short stall right after a long pause continues that pause, until a timer is on time", async () => {
+  const { cluster, register, stall } = await aStalledReplica(30_000);
+  const registerUnknown = () => register("perhaps-used-at-the-peer", "second");
+  await cluster.pass(1_000, 250);
+  expect(registerUnknown).toThrow("this replica was paused");
+  stall(3_000);
+  expect(registerUnknown).toThrow("this replica was paused");
+  await cluster.pass(1_000, 250);
+  expect(registerUnknown).toThrow("this replica was paused");
+  await cluster.pass(1_000, 250);
+  stall(3_000);
+  expect(registerUnknown().instance.registrationId).toBe("second");
 });

@@ -140,9 +140,16 @@ export class Membership {
    */
   recentPauseMs(nowMs: number): number {
     if (this.#members.size === 0) return 0;
-    const gapMs = nowMs - this.#lastTickMs;
     const { endMs, forMs } = this.#lastPause;
-    return Math.max(gapMs > PAUSED_AFTER_MS ? gapMs : 0, nowMs - endMs < BACKLOG_MS ? forMs : 0);
+    return Math.max(this.#unnoticedPauseMs(nowMs), nowMs - endMs < BACKLOG_MS ? forMs : 0);
+  }
+
+  /** The backlog of a long pause can stall the process again at once. That stall still belongs to the long pause. */
+  #unnoticedPauseMs(nowMs: number): number {
+    const gapMs = nowMs - this.#lastTickMs;
+    if (gapMs <= PAUSED_AFTER_MS) return 0;
+    const { endMs, forMs } = this.#lastPause;
+    return endMs === this.#lastTickMs ? Math.max(gapMs, forMs) : gapMs;
   }
 
   /** The live replicas, this one included. */
@@ -202,14 +209,15 @@ export class Membership {
   /** To be called each second, after all messages waiting on the bus were handled. */
   tick(nowMs: number): MembershipChange[] {
     const lateMs = nowMs - this.#lastTickMs - MEMBERSHIP_TICK_MS;
+    const pauseMs = this.#unnoticedPauseMs(nowMs);
     const changes: MembershipChange[] = [];
     this.#lastTickMs = nowMs;
     this.health.recordLag(lateMs);
     if (this.isUnheard(nowMs)) this.health.recordLostHeartbeats();
     this.health.tick();
-    if (lateMs > PAUSED_AFTER_MS - MEMBERSHIP_TICK_MS) {
+    if (pauseMs > 0) {
       this.#rearm(nowMs);
-      this.#lastPause = { endMs: nowMs, forMs: lateMs + MEMBERSHIP_TICK_MS };
+      this.#lastPause = { endMs: nowMs, forMs: pauseMs };
       changes.push({ kind: "paused", forMs: lateMs });
     }
     changes.push(...this.#checkIsolation(nowMs), ...this.#checkMembers(nowMs));
