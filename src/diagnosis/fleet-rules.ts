@@ -86,8 +86,8 @@ export const FLEET_RULES: readonly DiagnosisRule[] = [
   {
     id: "agent-holds",
     severity: "warning",
-    title: "An agent still uses endpoints that the fully synchronized control plane does not list",
-    why: "The agent never received a removal for the unlisted endpoints. If their instances have stopped, attempts to reach them fail until the agent drops the endpoints.",
+    title: "An agent's endpoints differ from those of the fully synchronized control plane",
+    why: "The agent missed a removal, or refuses an endpoint that is evicted or unreadable. Requests may go to stopped instances, and drains wait for the agent.",
     find: (facts) => {
       if (facts.agents === undefined || facts.server === undefined) return undefined;
       if (!facts.server.isSettled) return [];
@@ -95,8 +95,8 @@ export const FLEET_RULES: readonly DiagnosisRule[] = [
         .filter(({ state }) => state === "held")
         .map((agent) => ({
           subject: nameOf(agent),
-          what: "The agent holds endpoints that the control plane does not list, or refuses every replacement for a draining endpoint.",
-          fix: `curl -s http://127.0.0.1:15000/endpoints    # on ${agent.peer}, and look at heldEndpoints. Restart the agent if the listed endpoints no longer exist`,
+          what: "The agent holds endpoints that the control plane does not list, or refuses a replacement for a draining endpoint.",
+          fix: `curl -s http://127.0.0.1:15000/endpoints    # on ${agent.peer}, and compare the endpoints with those of the control plane. Evict a listed instance that has ended, and restart an agent that keeps an unlisted one`,
         }));
     },
   },

@@ -56,6 +56,7 @@ describe("settled updates are authoritative", () => {
 test.each([
   { others: [], held: true },
   { others: [ENDPOINT_C], held: false },
+  { others: [{ ...ENDPOINT_C, metadata: new Map([["version", "canary"]]) }], held: true },
 ])(
   "if a settled replica lists an evicted process beside a draining one, the set reports held: $held",
   ({ others, held }) => {

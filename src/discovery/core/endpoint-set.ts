@@ -57,6 +57,8 @@ export class EndpointSet {
   #heldCount = 0;
   /** Created on demand, because an agent has thousands of sets. */
   #draining: Map<InstanceId, Endpoint> | undefined;
+  /** The listed endpoints that could replace a draining one, but that the agent does not use as they are listed. */
+  #refused: Set<Endpoint> | undefined;
   #endpoints: readonly Endpoint[] | undefined;
 
   constructor(retired: RetiredRegistrations = new RetiredRegistrations()) {
@@ -212,6 +214,11 @@ export class EndpointSet {
     const seenRevision = highestRevision(content, endpoint, former);
     this.#slots.set(endpoint.id, { listed: endpoint, content, isHeld, seenRevision });
     if (isHeld) this.#heldCount++;
+    const isUsed = content?.hash === endpoint.hash && content.state === endpoint.state;
+    if (!isUsed && replacesDraining(endpoint)) {
+      this.#refused ??= new Set();
+      this.#refused.add(endpoint);
+    }
     this.#digest = digestAdd(this.#digest, endpoint.hash);
     const isOutdated = isKept && content?.registrationId === endpoint.registrationId;
     // A repeated drain raises the revision even if its content is old.
@@ -318,8 +325,10 @@ export class EndpointSet {
   }
 
   #uncount({ listed, isHeld }: Slot): void {
-    if (listed !== undefined) this.#digest = digestRemove(this.#digest, listed.hash);
     if (isHeld) this.#heldCount--;
+    if (listed === undefined) return;
+    this.#digest = digestRemove(this.#digest, listed.hash);
+    this.#refused?.delete(listed);
   }
 
   #unlistExcept(kept: ReadonlySet<InstanceId>): void {
@@ -368,13 +377,22 @@ export class EndpointSet {
   }
 
   /**
-   * Whether requests still go to a draining endpoint, because the agent refuses every replacement that the server lists.
-   * Even a settled server can list an ended process, for example after it was restored from a backup.
+   * Whether requests may still go to a draining endpoint, because the agent refuses a replacement that the server lists.
+   * Even a settled server can list an ended process, for example after it was restored from a backup. Only an endpoint
+   * with the same labels makes up for a refused one, because a Route may select by any label.
    */
   #ignoresReplacement(): boolean {
-    if (!this.#draining?.size || this.find(replacesDraining) !== undefined) return false;
-    return [...this.#slots.values()].some(({ listed }) => listed && replacesDraining(listed));
+    if (!this.#draining?.size) return false;
+    return [...(this.#refused ?? [])].some(
+      (refused) => !this.find((one) => replacesDraining(one) && haveSameLabels(one, refused)),
+    );
   }
+}
+
+function haveSameLabels({ metadata }: Endpoint, { metadata: other }: Endpoint): boolean {
+  return (
+    metadata.size === other.size && [...metadata].every(([key, value]) => other.get(key) === value)
+  );
 }
 
 function replacesDraining(endpoint: Endpoint): boolean {
