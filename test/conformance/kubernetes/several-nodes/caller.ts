@@ -14,6 +14,8 @@ export interface CallerSettings {
   readonly hosts: Readonly<Record<string, readonly string[]>>;
   readonly intervalMs: number;
   readonly timeoutMs: number;
+  /** Until a new caller has run for this long, its calls do not time out. */
+  readonly warmUpMs: number;
   readonly folder: string;
 }
 
@@ -41,9 +43,11 @@ type Client = (
   body?: string,
 ) => Promise<[number, string]>;
 
-const { side, hosts, intervalMs, timeoutMs, folder }: CallerSettings = JSON.parse(
+const { side, hosts, intervalMs, timeoutMs, warmUpMs, folder }: CallerSettings = JSON.parse(
   process.argv[2] ?? "",
 );
+
+const warmAtMs = Date.now() + warmUpMs;
 
 const caller = {
   side,
@@ -78,7 +82,7 @@ async function call(
   isKeptAlive: boolean,
 ): Promise<void> {
   const [url, startMs] = [`http://${host}/`, Date.now()];
-  const init = { method, signal: AbortSignal.timeout(timeoutMs) };
+  const init = { method, signal: AbortSignal.timeout(Math.max(timeoutMs, warmAtMs - startMs)) };
   const client = isKeptAlive ? sendKeptAlive : sendOnNewConnection;
   const outcome = await client(url, init, method === "POST" ? "order" : undefined)
     .then(([status, body]) =>

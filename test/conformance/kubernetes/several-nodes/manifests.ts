@@ -21,8 +21,14 @@ export type Side = (typeof SIDES)[number];
 /** The folder of each node in which its callers record their calls. */
 export const CALLS_FOLDER = "/var/calls";
 
-/** It is long enough that a busy machine alone fails no call. */
-export const CALL_TIMEOUT_MS = 5_000;
+/** It is long enough that a busy machine alone fails no call of a warm caller. */
+const CALL_TIMEOUT_MS = 5_000;
+
+/**
+ * The longest time that a call can take. While three nodes replace all pods on one machine, a new pod gets about a tenth
+ * of a core, and its first calls need several hundred milliseconds of CPU time.
+ */
+export const WARM_UP_MS = 12_000;
 
 /** Each caller calls each Service about three times a second. */
 const CALL_INTERVAL_MS = 60;
@@ -177,6 +183,7 @@ function callerSettings(side: Side): CallerSettings {
     hosts: Object.fromEntries(hosts),
     intervalMs: CALL_INTERVAL_MS,
     timeoutMs: CALL_TIMEOUT_MS,
+    warmUpMs: WARM_UP_MS,
     folder: CALLS_FOLDER,
   };
 }

@@ -13,7 +13,7 @@ import { runInNamespaces } from "../inside.ts";
 import { NodeGroup } from "../node/node-group.ts";
 import { fetchContainerRuntime } from "../programs.ts";
 import { judge, type OperationFacts, type Verdict } from "./judge.ts";
-import { CALL_TIMEOUT_MS, DOMAIN, ZONES } from "./manifests.ts";
+import { DOMAIN, WARM_UP_MS, ZONES } from "./manifests.ts";
 import { hasAgentLogged, keepPodLogs, recordCalls } from "./node-records.ts";
 import { OPERATIONS, type Operation, type Surroundings } from "./operations.ts";
 import { PodHistory } from "./pod-history.ts";
@@ -30,7 +30,7 @@ const QUIET_MS = 8_000;
 const LEAD_MS = 1_000;
 
 /** The time after which every call that began has been recorded. */
-const RECORDED_MS = CALL_TIMEOUT_MS + 2_000;
+const RECORDED_MS = WARM_UP_MS + 2_000;
 
 /** The operations during which a Service has pods with and without agents. */
 const CHANGING_AGENTS = ["label-removal", "adoption", "uninstall"];
