@@ -46,7 +46,9 @@ test("a short stall right after a long pause continues that pause, until a timer
   const registerUnknown = () => register("perhaps-used-at-the-peer", "second");
   await cluster.pass(1_000, 250);
   expect(registerUnknown).toThrow("this replica was paused");
-  stall(3_000);
+  stall(800);
+  expect(registerUnknown).toThrow("this replica was paused");
+  stall(2_200);
   expect(registerUnknown).toThrow("this replica was paused");
   await cluster.pass(1_000, 250);
   expect(registerUnknown).toThrow("this replica was paused");

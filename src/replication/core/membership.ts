@@ -15,9 +15,6 @@ export const MEMBERSHIP_TICK_MS = 1_000;
 /** A longer gap between two ticks means that this process was paused. */
 const PAUSED_AFTER_MS = 2 * MEMBERSHIP_TICK_MS;
 
-/** How long the process needs to read what arrived during a pause. */
-const BACKLOG_MS = 250;
-
 /**
  * How long a replica assumes that it is partitioned when most peers fall silent at once. After this time with a working
  * bus, the peers are declared dead, unless they have the JetStream quorum. Their instances are still probed before
@@ -77,7 +74,8 @@ export class Membership {
   /** The last time at which at least half of the peers were reachable. */
   #majorityHeardMs = 0;
   #lastTickMs: number;
-  #lastPause = { endMs: Number.NEGATIVE_INFINITY, forMs: 0 };
+  /** The longest pause since the last regular tick. Until the next one, the process may be reading that pause's backlog. */
+  #pauseMs = 0;
   /** The last time at which this replica was not isolated. */
   #contactMs: number;
   /** Another process with our id, and the time of its last heartbeat. */
@@ -140,16 +138,8 @@ export class Membership {
    */
   recentPauseMs(nowMs: number): number {
     if (this.#members.size === 0) return 0;
-    const { endMs, forMs } = this.#lastPause;
-    return Math.max(this.#unnoticedPauseMs(nowMs), nowMs - endMs < BACKLOG_MS ? forMs : 0);
-  }
-
-  /** The backlog of a long pause can stall the process again at once. That stall still belongs to the long pause. */
-  #unnoticedPauseMs(nowMs: number): number {
     const gapMs = nowMs - this.#lastTickMs;
-    if (gapMs <= PAUSED_AFTER_MS) return 0;
-    const { endMs, forMs } = this.#lastPause;
-    return endMs === this.#lastTickMs ? Math.max(gapMs, forMs) : gapMs;
+    return Math.max(gapMs > PAUSED_AFTER_MS ? gapMs : 0, this.#pauseMs);
   }
 
   /** The live replicas, this one included. */
@@ -209,17 +199,16 @@ export class Membership {
   /** To be called each second, after all messages waiting on the bus were handled. */
   tick(nowMs: number): MembershipChange[] {
     const lateMs = nowMs - this.#lastTickMs - MEMBERSHIP_TICK_MS;
-    const pauseMs = this.#unnoticedPauseMs(nowMs);
     const changes: MembershipChange[] = [];
     this.#lastTickMs = nowMs;
     this.health.recordLag(lateMs);
     if (this.isUnheard(nowMs)) this.health.recordLostHeartbeats();
     this.health.tick();
-    if (pauseMs > 0) {
+    if (lateMs > PAUSED_AFTER_MS - MEMBERSHIP_TICK_MS) {
       this.#rearm(nowMs);
-      this.#lastPause = { endMs: nowMs, forMs: pauseMs };
+      this.#pauseMs = Math.max(this.#pauseMs, lateMs + MEMBERSHIP_TICK_MS);
       changes.push({ kind: "paused", forMs: lateMs });
-    }
+    } else this.#pauseMs = 0;
     changes.push(...this.#checkIsolation(nowMs), ...this.#checkMembers(nowMs));
     return changes;
   }
