@@ -1,4 +1,4 @@
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import {
   aControlPlane,
   aRegisterInput,
@@ -6,6 +6,7 @@ import {
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { waitUntil } from "../../../../../test/support/harness/wait-until.ts";
 import { aLeaseKey } from "../../../../../test/support/registry/builders.ts";
+import { FakeCluster } from "../../../../../test/support/replication/fake-cluster.ts";
 import { serviceKey } from "../../../../shared/core/names.ts";
 import type { ControlPlane } from "../../start.ts";
 import { nacosApi } from "./nacos-api.ts";
@@ -340,4 +341,20 @@ test("a client that closes during its subscription does not stay a reader", asyn
   clock.advance(50_000);
   const { outcome } = await plane.replica.drain(aLeaseKey("a"), 0, new AbortController().signal);
   expect(outcome).toBe("safe");
+});
+
+test("a replica that was just paused accepts a registration, and makes it at the client's next message", async () => {
+  const cluster = new FakeCluster();
+  [clock, plane] = [cluster.clock, cluster.replica("one")];
+  cluster.replica("two");
+  await cluster.pass(10_000, 250);
+  api = nacosApi(plane.access.registry, clock);
+  connection = connect(CALLER);
+  const nowMs = clock.nowMs.bind(clock);
+  vi.spyOn(clock, "nowMs").mockImplementation(() => nowMs() + 11_000);
+  expect(await ask("InstanceRequest", ofOrders())).toMatchObject({ success: true });
+  expect(endpoints()).toHaveLength(0);
+  await cluster.pass(2_000, 250);
+  await ask("HealthCheckRequest");
+  expect(endpoints()).toHaveLength(1);
 });

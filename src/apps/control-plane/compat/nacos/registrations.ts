@@ -10,11 +10,20 @@ import type { NacosInstance } from "./requests.ts";
 
 type Published = Map<InstanceId, RegisterInput>;
 
+/** A replica that was just paused asks for a retry, but a Nacos client would report the error and abort its program's start. */
+function isPostponed(result: unknown): boolean {
+  return result instanceof MeshError && result.code === "NOT_SYNCED";
+}
+
+function isRefusal(result: unknown): result is MeshError {
+  return result instanceof MeshError && !isPostponed(result);
+}
+
 /** The instances that one Nacos client registered. Every message from the client renews their leases. */
 export class NacosRegistrations {
   readonly #session: AttachSession;
   readonly #published = new Map<ServiceKey, Published>();
-  /** The leases that this replica lost. They are registered again at the client's next message. */
+  /** The leases that this replica lost or postponed. They are registered again at the client's next message. */
   readonly #lost = new Set<LeaseKey>();
 
   readonly #registry: Pick<RegistryService, "holderOf">;
@@ -43,10 +52,12 @@ export class NacosRegistrations {
     });
     const results = this.#session.register(wanted, (input) => input);
     for (const [i, input] of wanted.entries()) {
-      if (!(results[i] instanceof MeshError)) known.set(input.instance.id, input);
+      const { id: instanceId, registrationId } = input.instance;
+      if (isPostponed(results[i])) this.#lost.add({ service, instanceId, registrationId });
+      if (!isRefusal(results[i])) known.set(instanceId, input);
     }
     if (known.size > 0) this.#published.set(service, known);
-    const refusal = results.find((result) => result instanceof MeshError);
+    const refusal = results.find(isRefusal);
     if (refusal !== undefined) throw refusal;
     const ids = new Set(wanted.map(({ instance }) => instance.id));
     await this.#remove(
