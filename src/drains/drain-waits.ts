@@ -23,6 +23,9 @@ import { StandInConfirmations, type StandIns } from "./stand-ins.ts";
 
 type DrainQuery = DrainQuestion & Pick<PendingAgentsQuery, "lostAgentIds" | "standIn">;
 
+/** After a short outage, an instance's replacement and its callers need this long to reconnect to a new replica. */
+const RECONNECTED_AFTER_MS = 5_000;
+
 export interface DrainWaiterOptions {
   readonly wait: ClusterWait;
   readonly conditions: readonly DrainCondition[];
@@ -39,10 +42,12 @@ export interface DrainWaiterOptions {
 export class DrainWaiter {
   readonly #options: DrainWaiterOptions;
   readonly #confirmations: StandInConfirmations;
+  readonly #reconnectedAtMs: number;
 
   constructor(options: DrainWaiterOptions) {
     this.#options = options;
     this.#confirmations = new StandInConfirmations(options.standIns, options.clock);
+    this.#reconnectedAtMs = options.clock.nowMs() + RECONNECTED_AFTER_MS;
   }
 
   /** Lists what blocks a drain at this replica. Any replica may ask. */
@@ -95,7 +100,8 @@ export class DrainWaiter {
     const replacement = view ? this.#replacement(query, view, agents) : NO_REPLACEMENT;
     const isReplaced = replacement.state === "known";
     const startUp = wait.startUpBlockers();
-    const expectsAgents = view !== undefined && startUp.length > 0;
+    const expectsAgents =
+      view !== undefined && startUp.length > 0 && clock.nowMs() >= this.#reconnectedAtMs;
     const blockers = [
       ...drainBlockers({
         ...query,

@@ -281,10 +281,13 @@ describe("a drain", () => {
     clock = new FakeClock();
     plane = aControlPlane(clock, { settleAfterMs: 30_000 });
     plane.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
+    // A replacement may be about to register again.
+    expect(reasons((await drain(0)).answer)).toEqual(["cp not-settled"]);
+    clock.advance(5_000);
     // Callers that connect later would keep using the last endpoint, so its agent need not wait for them.
     expect(reasons((await drain(0)).answer)).toEqual(["cp last-endpoint", "cp not-settled"]);
     const box = await drain(60_000);
-    clock.advance(14_000);
+    clock.advance(9_000);
     void plane.replica.renew([aLeaseKey("a")]);
     clock.advance(14_000);
     void plane.replica.renew([aLeaseKey("a")]);
@@ -298,6 +301,7 @@ describe("a drain", () => {
     plane = aControlPlane(clock, { settleAfterMs: 30_000 });
     plane.replica.register(aRegisterInput({ id: "a", registrationId: "ra" as never }));
     plane.replica.register(aRegisterInput({ id: "b", registrationId: "rb" as never }));
+    clock.advance(5_000);
     expect(reasons((await drain(0)).answer)).toEqual(["cp not-settled"]);
   });
 
