@@ -214,6 +214,8 @@ test.each<[string, object, object, boolean]>([
   ["28.5.2", runs("node server.js --worker 2"), {}, false],
   ["28.5.2", runs("node /srv/worker/queue-api.js"), {}, false],
   ["28.5.2", runs("prisma migrate deploy && node server.js"), {}, false],
+  ["28.5.2", runs("node server.js & node worker.js"), {}, false],
+  ["28.5.2", runs("./migrate.sh node server.js"), {}, false],
   ["28.5.2", runs("python manage.py migrate"), {}, true],
   ["28.5.2", runs("node dist/worker.js"), {}, true],
   ["28.5.2", runs("celery -A shop beat"), {}, true],

@@ -70,10 +70,14 @@ const WORKER_NAME =
 const WORKER_COMMAND =
   /(^|[\s/])((worker|consumer|scheduler|migrate)(\.(py|[cm]?js|ts|rb|php|sh))?|celery|sidekiq|crond?|(queue|schedule):work|db:migrate)(\s|$)/i;
 
+/** A server that runs beside such a program, or that such a script starts. */
+const SERVER_COMMAND = /(^|[\s/])(serve|server(\.\w+)?)(\s|$)/;
+
 export function isWorker(name: string, commands: readonly string[]): boolean {
   // A container may run a migration before its server.
   const last = commands.findLast((one) => one !== "") ?? "";
-  return WORKER_NAME.test(name) || WORKER_COMMAND.test(last);
+  const hasServer = commands.some((one) => SERVER_COMMAND.test(one));
+  return WORKER_NAME.test(name) || (WORKER_COMMAND.test(last) && !hasServer);
 }
 
 /** Servers whose official images listen on all addresses. */
