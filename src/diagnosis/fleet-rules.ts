@@ -95,7 +95,7 @@ export const FLEET_RULES: readonly DiagnosisRule[] = [
         .filter(({ state }) => state === "held")
         .map((agent) => ({
           subject: nameOf(agent),
-          what: "The agent holds endpoints that the control plane does not list, or refuses a replacement for a draining endpoint.",
+          what: "The agent holds endpoints that the control plane does not list, or refuses every replacement for a draining endpoint.",
           fix: `curl -s http://127.0.0.1:15000/endpoints    # on ${agent.peer}, and compare the endpoints with those of the control plane. Evict a listed instance that has ended, and restart an agent that keeps an unlisted one`,
         }));
     },

@@ -1,7 +1,7 @@
 import type { ServiceView } from "../discovery/core/service-view.ts";
 import { compiledRulesOf } from "../discovery/view-rules.ts";
-import { isInSubset, type LabelSubset } from "../routing/core/label-subset.ts";
-import { lastResortOf } from "../routing/core/last-resort.ts";
+import { isInSubset } from "../routing/core/label-subset.ts";
+import { lastResortSubsetsOf } from "../routing/core/last-resort.ts";
 import type { ServiceRules } from "../routing/core/service-rules.ts";
 import type { Endpoint } from "../shared/core/endpoint.ts";
 import type { InstanceId } from "../shared/core/names.ts";
@@ -32,13 +32,7 @@ export function replacedSince(
 function filtersOf(rules: ServiceRules, isAllowed: Filter | undefined): Filter[] {
   const known = cache.get(rules);
   if (known !== undefined && known.isAllowed === isAllowed) return known.filters;
-  const subsets = new Map<string, LabelSubset>();
-  for (const { split } of [rules.fallback, ...rules.rules]) {
-    if (!split.backends.some((one) => one.service === rules.service && !one.status)) continue;
-    const { subset } = lastResortOf(rules, split).rest;
-    if (subset !== undefined && !split.failsWhenEmpty) subsets.set(JSON.stringify(subset), subset);
-  }
-  const filters = [...subsets.values()].map(
+  const filters = lastResortSubsetsOf(rules).map(
     (subset): Filter =>
       (one) =>
         isInSubset(one.metadata, subset) && isAllowed?.(one) !== false,

@@ -13,6 +13,9 @@ import {
   endpointSetOf,
   TEST_EPOCH,
 } from "../../../test/support/client/endpoint-updates.ts";
+import type { ServiceRules } from "../../routing/core/service-rules.ts";
+import { readRules } from "../../routing/schema/route-documents.ts";
+import { serviceKey } from "../../shared/core/names.ts";
 
 describe("settled updates are authoritative", () => {
   test.each([
@@ -53,17 +56,33 @@ describe("settled updates are authoritative", () => {
   });
 });
 
+const CANARY = { ...ENDPOINT_C, metadata: new Map([["version", "canary"]]) };
+
+const WITHOUT_CANARY = readRules(serviceKey("default", "orders"), [
+  {
+    kind: "Route",
+    spec: JSON.stringify({
+      backends: [
+        { subset: { version: "canary" }, weight: 0 },
+        { subset: { version: "main" }, weight: 100 },
+      ],
+    }),
+  },
+]) as ServiceRules;
+
 test.each([
   { others: [], held: true },
   { others: [ENDPOINT_C], held: false },
-  { others: [{ ...ENDPOINT_C, metadata: new Map([["version", "canary"]]) }], held: true },
+  { others: [CANARY], held: false },
+  { others: [CANARY], rules: WITHOUT_CANARY, held: true },
+  { others: [CANARY, anEndpoint("d")], rules: WITHOUT_CANARY, held: false },
 ])(
   "if a settled replica lists an evicted process beside a draining one, the set reports held: $held",
-  ({ others, held }) => {
+  ({ others, rules, held }) => {
     const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
     set.apply(aDelta(1, [ENDPOINT_A], { removals: [aRemoval("b", "evicted")] }), TEST_EPOCH);
     const listed = [ENDPOINT_A_DRAINING, ENDPOINT_B, ...others];
-    expect(set.apply(aSnapshot(listed, { version: 3 }), TEST_EPOCH).held).toBe(held);
+    expect(set.apply(aSnapshot(listed, { version: 3 }), TEST_EPOCH, rules).held).toBe(held);
     expect(endpointIds(set)).not.toContain("b");
     expect(set.apply(aSnapshot([ENDPOINT_A_DRAINING], { version: 4 }), TEST_EPOCH).held).toBe(
       false,

@@ -1,4 +1,7 @@
 import { DRAINING_RANK, endpointRank } from "../../balancing/core/endpoint-class.ts";
+import { isInSubset } from "../../routing/core/label-subset.ts";
+import { lastResortSubsetsOf } from "../../routing/core/last-resort.ts";
+import type { ServiceRules } from "../../routing/core/service-rules.ts";
 import {
   digestAdd,
   digestRemove,
@@ -142,27 +145,30 @@ export class EndpointSet {
     }
   }
 
-  /** @param epoch the sending server's epoch. Versions are comparable only within one epoch. */
-  apply(update: EndpointsUpdate, epoch: number): EndpointUpdateResult {
+  /**
+   * @param epoch the sending server's epoch. Versions are comparable only within one epoch.
+   * @param rules the routing rules, which decide which endpoints can replace a draining one
+   */
+  apply(update: EndpointsUpdate, epoch: number, rules?: ServiceRules): EndpointUpdateResult {
     const effects = newEffects();
     if (update.kind !== "snapshot") this.#chunks.forget();
     switch (update.kind) {
       case "pending":
-        return this.#result("kept", effects);
+        return this.#result("kept", effects, rules);
       case "resumed":
         for (const { content } of this.#slots.values()) noteDraining(content, effects);
         break;
       case "delta":
         if (this.#cursor?.version !== update.fromVersion || this.#cursor.epoch !== epoch) {
-          return this.#result("out-of-step", effects);
+          return this.#result("out-of-step", effects, rules);
         }
         effects.changes = [];
         this.#merge(update, update, effects);
         break;
       case "snapshot": {
         const collected = this.#chunks.add(update);
-        if (collected === undefined) return this.#result("out-of-step", effects);
-        if (!update.isLastChunk) return this.#result("collected", effects);
+        if (collected === undefined) return this.#result("out-of-step", effects, rules);
+        if (!update.isLastChunk) return this.#result("collected", effects, rules);
         this.#chunks.forget();
         this.#replace(collected, update, effects);
         break;
@@ -176,7 +182,7 @@ export class EndpointSet {
     if (effects.changed) this.#endpoints = undefined;
     this.#cursor = { epoch, version: update.version };
     this.#verify(update);
-    return this.#result("applied", effects);
+    return this.#result("applied", effects, rules);
   }
 
   #replace(collected: CollectedSnapshot, freshness: Freshness, effects: Effects): void {
@@ -370,29 +376,29 @@ export class EndpointSet {
     this.#mismatchCount = matches ? 0 : this.#mismatchCount + 1;
   }
 
-  #result(outcome: EndpointUpdateResult["outcome"], effects: Effects): EndpointUpdateResult {
+  #result(
+    outcome: EndpointUpdateResult["outcome"],
+    effects: Effects,
+    rules: ServiceRules | undefined,
+  ): EndpointUpdateResult {
     const digestMismatch = this.#mismatchCount >= MISMATCHES_UNTIL_ALARM;
-    const held = this.#heldCount > 0 || this.#ignoresReplacement();
+    const held = this.#heldCount > 0 || this.#ignoresReplacement(rules);
     return { outcome, ...effects, digestMismatch, held };
   }
 
   /**
-   * Whether requests may still go to a draining endpoint, because the agent refuses a replacement that the server lists.
-   * Even a settled server can list an ended process, for example after it was restored from a backup. Only an endpoint
-   * with the same labels makes up for a refused one, because a Route may select by any label.
+   * Whether requests still go to a draining endpoint, because the agent refuses every replacement that the server lists.
+   * Even a settled server can list an ended process, for example after it was restored from a backup.
    */
-  #ignoresReplacement(): boolean {
-    if (!this.#draining?.size) return false;
-    return [...(this.#refused ?? [])].some(
-      (refused) => !this.find((one) => replacesDraining(one) && haveSameLabels(one, refused)),
-    );
+  #ignoresReplacement(rules: ServiceRules | undefined): boolean {
+    if (!this.#draining?.size || !this.#refused?.size) return false;
+    const refused = [...this.#refused];
+    return [undefined, ...(rules ? lastResortSubsetsOf(rules) : [])].some((subset) => {
+      const isMember = ({ metadata }: Endpoint): boolean => isInSubset(metadata, subset);
+      const isNeeded = this.draining().some(isMember) && refused.some(isMember);
+      return isNeeded && !this.find((one) => replacesDraining(one) && isMember(one));
+    });
   }
-}
-
-function haveSameLabels({ metadata }: Endpoint, { metadata: other }: Endpoint): boolean {
-  return (
-    metadata.size === other.size && [...metadata].every(([key, value]) => other.get(key) === value)
-  );
 }
 
 function replacesDraining(endpoint: Endpoint): boolean {

@@ -328,7 +328,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     const entry = known ?? (this.wantsAll ? this.#add(namespace, service) : undefined);
     if (entry === undefined) return undefined;
     if (update.type === "service") return this.#applyRecord(entry, update, epoch);
-    const result = entry.set.apply(update, epoch);
+    const result = entry.set.apply(update, epoch, entry.upstream.rules);
     const wasWaiting = entry.origin === "waiting";
     const { restarts } = entry.upstream;
     const { awaited } = restarts;

@@ -35,6 +35,17 @@ export function lastResortOf(rules: ServiceRules, split: TrafficSplit, port?: st
   return lastResort;
 }
 
+/** Returns the subsets in which a draining instance serves until the same subset has a replacement. */
+export function lastResortSubsetsOf(rules: ServiceRules): LabelSubset[] {
+  const subsets = new Map<string, LabelSubset>();
+  for (const { split } of [rules.fallback, ...rules.rules]) {
+    if (!split.backends.some((one) => one.service === rules.service && !one.status)) continue;
+    const { subset } = lastResortOf(rules, split).rest;
+    if (subset !== undefined && !split.failsWhenEmpty) subsets.set(JSON.stringify(subset), subset);
+  }
+  return [...subsets.values()];
+}
+
 function exclusionsOf(rules: ServiceRules, split: TrafficSplit): LabelSubset[] {
   const selectedBy = (one: TrafficSplit): Labels[] =>
     backendsAndFallbacks(one)

@@ -100,7 +100,7 @@ function describe(one: BlockerCause): readonly [DrainBlockReason, string] {
     case "old-endpoints-kept":
       return [
         "not-acknowledged",
-        "the caller keeps its old endpoints until it has a complete list to replace them, with no endpoint that it refuses",
+        "the caller keeps its old endpoints until it has a complete list to replace them; a replacement that it refuses does not count",
       ];
     case "requests-not-reported":
       return ["in-flight", "the agent has not reported its open requests yet"];
