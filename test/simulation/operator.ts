@@ -5,7 +5,7 @@ import type { InstanceId, RegistrationId, ServiceKey } from "../../src/shared/co
 import { isEligibleForRequests } from "./agent-check.ts";
 import type { PlanStep } from "./plan.ts";
 import { PROMISED_DISCONNECT_GRACE_MS } from "./promised-limits.ts";
-import { SIM_SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
+import { SIM_SERVICE_KEYS } from "./services.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import type { SimReplica } from "./sim-replica.ts";
 import type { SimulatedMesh } from "./world.ts";
@@ -83,7 +83,6 @@ function checkSafe(world: SimulatedMesh, asked: SimReplica, lease: LeaseKey): vo
     const { upstream } = entry;
     // Known limitation: until a restarted agent reconnects, it may lack a drain that its slow or full disk did not save.
     if (agent.check?.hasReceived(lease.service) !== true) continue;
-    if (!its.every((replica) => canUseOthers(replica, agent, lease))) continue;
     // Skip if the other instances have left. They may have existed when each replica responded to the drain.
     if (world.replicas.length > 1 && !its.every((replica) => hasOthers(replica, lease))) continue;
     // Also skip an agent that lost the other instances before it received their replacements.
@@ -136,22 +135,6 @@ function isCounted(asked: SimReplica, { name, plane }: SimReplica): boolean {
   if (plane === undefined) return false;
   if (name === asked.name) return true;
   return asked.peers.knows(name) && asked.peers.silentMs(name) < PROMISED_DISCONNECT_GRACE_MS;
-}
-
-/**
- * Whether the agent can use all other instances that the replica lists. An agent cannot use an endpoint that it cannot
- * parse, or one that it saw removed before a replica with a lost disk listed it again. Such an agent keeps using its
- * current instance, even if that instance is drained.
- */
-function canUseOthers({ plane }: SimReplica, agent: SimAgent, lease: LeaseKey): boolean {
-  const records = plane?.replica.registry.services.get(lease.service)?.records.values() ?? [];
-  return [...records].every(
-    ({ endpoint }) =>
-      isOf(endpoint, lease) ||
-      !isEligibleForRequests(endpoint) ||
-      (!(agent.isOld && endpoint.weight === UNREADABLE_WEIGHT) &&
-        agent.check?.mayRefuse(endpoint) !== true),
-  );
 }
 
 function hasOthers({ plane }: SimReplica, lease: LeaseKey): boolean {
