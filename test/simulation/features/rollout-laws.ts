@@ -10,6 +10,9 @@ import { edgeRulesFor, routedEndpoints } from "./rollout-routing.ts";
 /** The longest delay between reading an instance list and storing a rollout decision based on it. */
 const MAX_LAG_MS = 30_000;
 
+/** The same delay for an old version's first instance. It is shorter, because many plans end soon after that. */
+const FIRST_INSTANCE_LAG_MS = 5_000;
+
 /** Whether the rollout has ended. Source: `is_over` in proto/weir/v1/route.proto. */
 export function isRolloutOver({ state }: RolloutSpec): boolean {
   return ["promoted", "rolled-back", "aborted", "adopted"].includes(state);
@@ -83,19 +86,20 @@ export class RolloutInvariants {
   lackedOld(spec: RolloutSpec): boolean {
     return [...this.#healthyAtMs.keys()]
       .filter((one) => one !== spec.to["version"] && !versionsIn(spec).includes(one))
-      .every((one) => this.#lacked(one));
+      .every((one) => this.#lacked(one, FIRST_INSTANCE_LAG_MS));
   }
 
   /** Whether the new version recently had no healthy instance at some replica. */
   lackedNew({ to }: RolloutSpec): boolean {
-    return this.#lacked(`${to["version"]}`);
+    return this.#lacked(`${to["version"]}`, MAX_LAG_MS);
   }
 
   /** A version was also lacking until its first instance appeared. */
-  #lacked(version: string): boolean {
+  #lacked(version: string, firstLagMs: number): boolean {
     const { nowMs } = this.#world.timeline;
-    const atMs = this.#lackingAtMs.get(version) ?? this.#appearedAtMs.get(version) ?? nowMs;
-    return nowMs - atMs < MAX_LAG_MS;
+    const atMs = this.#lackingAtMs.get(version);
+    if (atMs !== undefined) return nowMs - atMs < MAX_LAG_MS;
+    return nowMs - (this.#appearedAtMs.get(version) ?? nowMs) < firstLagMs;
   }
 
   /** @param isUndo whether an operator's undo caused the change */
