@@ -13,6 +13,7 @@ import {
   endpointSetOf,
   TEST_EPOCH,
 } from "../../../test/support/client/endpoint-updates.ts";
+import { lastResortSubsetsOf } from "../../routing/core/last-resort.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
 import { readRules } from "../../routing/schema/route-documents.ts";
 import { serviceKey } from "../../shared/core/names.ts";
@@ -82,7 +83,8 @@ test.each([
     const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B);
     set.apply(aDelta(1, [ENDPOINT_A], { removals: [aRemoval("b", "evicted")] }), TEST_EPOCH);
     const listed = [ENDPOINT_A_DRAINING, ENDPOINT_B, ...others];
-    expect(set.apply(aSnapshot(listed, { version: 3 }), TEST_EPOCH, rules).held).toBe(held);
+    const subsets = () => rules && lastResortSubsetsOf(rules);
+    expect(set.apply(aSnapshot(listed, { version: 3 }), TEST_EPOCH, subsets).held).toBe(held);
     expect(endpointIds(set)).not.toContain("b");
     expect(set.apply(aSnapshot([ENDPOINT_A_DRAINING], { version: 4 }), TEST_EPOCH).held).toBe(
       false,

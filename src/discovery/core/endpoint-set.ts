@@ -1,7 +1,5 @@
 import { DRAINING_RANK, endpointRank } from "../../balancing/core/endpoint-class.ts";
-import { isInSubset } from "../../routing/core/label-subset.ts";
-import { lastResortSubsetsOf } from "../../routing/core/last-resort.ts";
-import type { ServiceRules } from "../../routing/core/service-rules.ts";
+import { isInSubset, type LabelSubset } from "../../routing/core/label-subset.ts";
 import {
   digestAdd,
   digestRemove,
@@ -32,6 +30,9 @@ const MISMATCHES_UNTIL_ALARM = 2;
 type Freshness = Pick<EndpointsUpdate, "settled" | "lacksResources">;
 
 const SETTLED: Freshness = { settled: true };
+
+/** Returns the subsets in which a draining endpoint needs a replacement of the same subset. It is rarely called. */
+type DrainSubsets = () => readonly LabelSubset[] | undefined;
 
 interface Slot {
   /** The endpoint as the server lists it, even if the agent does not use it; `undefined` if it is not listed. */
@@ -147,28 +148,27 @@ export class EndpointSet {
 
   /**
    * @param epoch the sending server's epoch. Versions are comparable only within one epoch.
-   * @param rules the routing rules, which decide which endpoints can replace a draining one
    */
-  apply(update: EndpointsUpdate, epoch: number, rules?: ServiceRules): EndpointUpdateResult {
+  apply(update: EndpointsUpdate, epoch: number, subsets?: DrainSubsets): EndpointUpdateResult {
     const effects = newEffects();
     if (update.kind !== "snapshot") this.#chunks.forget();
     switch (update.kind) {
       case "pending":
-        return this.#result("kept", effects, rules);
+        return this.#result("kept", effects, subsets);
       case "resumed":
         for (const { content } of this.#slots.values()) noteDraining(content, effects);
         break;
       case "delta":
         if (this.#cursor?.version !== update.fromVersion || this.#cursor.epoch !== epoch) {
-          return this.#result("out-of-step", effects, rules);
+          return this.#result("out-of-step", effects, subsets);
         }
         effects.changes = [];
         this.#merge(update, update, effects);
         break;
       case "snapshot": {
         const collected = this.#chunks.add(update);
-        if (collected === undefined) return this.#result("out-of-step", effects, rules);
-        if (!update.isLastChunk) return this.#result("collected", effects, rules);
+        if (collected === undefined) return this.#result("out-of-step", effects, subsets);
+        if (!update.isLastChunk) return this.#result("collected", effects, subsets);
         this.#chunks.forget();
         this.#replace(collected, update, effects);
         break;
@@ -182,7 +182,7 @@ export class EndpointSet {
     if (effects.changed) this.#endpoints = undefined;
     this.#cursor = { epoch, version: update.version };
     this.#verify(update);
-    return this.#result("applied", effects, rules);
+    return this.#result("applied", effects, subsets);
   }
 
   #replace(collected: CollectedSnapshot, freshness: Freshness, effects: Effects): void {
@@ -220,11 +220,7 @@ export class EndpointSet {
     const seenRevision = highestRevision(content, endpoint, former);
     this.#slots.set(endpoint.id, { listed: endpoint, content, isHeld, seenRevision });
     if (isHeld) this.#heldCount++;
-    const isUsed = content?.hash === endpoint.hash && content.state === endpoint.state;
-    if (!isUsed && replacesDraining(endpoint)) {
-      this.#refused ??= new Set();
-      this.#refused.add(endpoint);
-    }
+    this.#noteIfRefused(endpoint, content);
     this.#digest = digestAdd(this.#digest, endpoint.hash);
     const isOutdated = isKept && content?.registrationId === endpoint.registrationId;
     // A repeated drain raises the revision even if its content is old.
@@ -238,6 +234,13 @@ export class EndpointSet {
     effects.changed = true;
     const wasDraining = former?.content?.state === "draining";
     effects.urgent ||= content === undefined || (content.state === "draining" && !wasDraining);
+  }
+
+  #noteIfRefused(listed: Endpoint, content: Endpoint | undefined): void {
+    const isUsed = content?.hash === listed.hash && content.state === listed.state;
+    if (isUsed || !replacesDraining(listed)) return;
+    this.#refused ??= new Set();
+    this.#refused.add(listed);
   }
 
   /**
@@ -379,10 +382,10 @@ export class EndpointSet {
   #result(
     outcome: EndpointUpdateResult["outcome"],
     effects: Effects,
-    rules: ServiceRules | undefined,
+    subsets: DrainSubsets | undefined,
   ): EndpointUpdateResult {
     const digestMismatch = this.#mismatchCount >= MISMATCHES_UNTIL_ALARM;
-    const held = this.#heldCount > 0 || this.#ignoresReplacement(rules);
+    const held = this.#heldCount > 0 || this.#ignoresReplacement(subsets);
     return { outcome, ...effects, digestMismatch, held };
   }
 
@@ -390,10 +393,10 @@ export class EndpointSet {
    * Whether requests still go to a draining endpoint, because the agent refuses every replacement that the server lists.
    * Even a settled server can list an ended process, for example after it was restored from a backup.
    */
-  #ignoresReplacement(rules: ServiceRules | undefined): boolean {
+  #ignoresReplacement(subsets: DrainSubsets | undefined): boolean {
     if (!this.#draining?.size || !this.#refused?.size) return false;
     const refused = [...this.#refused];
-    return [undefined, ...(rules ? lastResortSubsetsOf(rules) : [])].some((subset) => {
+    return [undefined, ...(subsets?.() ?? [])].some((subset) => {
       const isMember = ({ metadata }: Endpoint): boolean => isInSubset(metadata, subset);
       const isNeeded = this.draining().some(isMember) && refused.some(isMember);
       return isNeeded && !this.find((one) => replacesDraining(one) && isMember(one));

@@ -4,6 +4,7 @@ import type { EndpointUpdateResult } from "../../discovery/core/apply-result.ts"
 import { EndpointSet } from "../../discovery/core/endpoint-set.ts";
 import { MAX_SUBSCRIPTIONS } from "../../discovery/core/subscription.ts";
 import type { WatchUpdate } from "../../discovery/core/update.ts";
+import { lastResortSubsetsOf } from "../../routing/core/last-resort.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { externalEndpointsOf } from "../../shared/core/external-service.ts";
 import type { ServiceDefaults } from "../../shared/core/instance.ts";
@@ -328,9 +329,9 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     const entry = known ?? (this.wantsAll ? this.#add(namespace, service) : undefined);
     if (entry === undefined) return undefined;
     if (update.type === "service") return this.#applyRecord(entry, update, epoch);
-    const result = entry.set.apply(update, epoch, entry.upstream.rules);
+    const { restarts, rules } = entry.upstream;
+    const result = entry.set.apply(update, epoch, () => rules && lastResortSubsetsOf(rules));
     const wasWaiting = entry.origin === "waiting";
-    const { restarts } = entry.upstream;
     const { awaited } = restarts;
     if (result.changed || result.outcome === "applied")
       restarts.updateFrom(entry.set, this.#options.clock.nowMs(), update.restarting);
