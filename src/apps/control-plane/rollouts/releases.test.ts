@@ -64,6 +64,14 @@ test("a first release that fails most requests is not adopted, and its repair is
   expect(await service.start("v2")).toMatchObject({ percent: 1 });
 });
 
+test("a first release with a short step time waits for the first reports of its requests", async () => {
+  const service = await aService("v1");
+  await service.start("v1", { stepTimeMs: 1_000 });
+  await service.run(3);
+  await service.run(2, { v1: [20, 15] });
+  expect((await service.status()).state).toBe("rolled-back");
+});
+
 test("a first release that fails some requests stalls, and says why", async () => {
   const service = await aService("v1");
   await service.start("v1", { stepTimeoutMs: 30_000 });

@@ -23,6 +23,9 @@ const MAX_GONE_MS = 60_000;
 /** A first release is broken if it has failed this many requests, and more than it has answered. */
 const MANY_FAILURES = 10;
 
+/** Until a first release has served for this long, the reports of its failed requests may still be on their way. */
+const REPORTS_ARRIVE_MS = 5_000;
+
 /** How long each condition has held, in milliseconds; 0 if it does not hold. */
 export interface VersionDowntimes {
   /** The new version cannot carry the service. Only the time counts in which a rollback is possible. */
@@ -179,7 +182,7 @@ function withoutOldVersion(
   const { nowMs, traffic, carriesMs, oldGoneMs } = facts;
   const works = carriesMs >= spec.stepTimeMs && !failsTooOften(spec, comparison);
   if (isFirstRelease(spec))
-    return works
+    return works && carriesMs >= REPORTS_ARRIVE_MS
       ? toAdoptedRollout(spec, "there was no old version to compare with", facts)
       : undefined;
   if (oldGoneMs < MAX_GONE_MS) return undefined;
