@@ -148,27 +148,39 @@ export class EndpointSet {
 
   /**
    * @param epoch the sending server's epoch. Versions are comparable only within one epoch.
+   * @param subsets the subsets of the service's Route, which decide whether a refused endpoint holds a drain
    */
   apply(update: EndpointsUpdate, epoch: number, subsets?: DrainSubsets): EndpointUpdateResult {
     const effects = newEffects();
+    const outcome = this.#applyUpdate(update, epoch, effects);
+    const digestMismatch = this.#mismatchCount >= MISMATCHES_UNTIL_ALARM;
+    const held = this.#heldCount > 0 || this.#ignoresReplacement(subsets);
+    return { outcome, ...effects, digestMismatch, held };
+  }
+
+  #applyUpdate(
+    update: EndpointsUpdate,
+    epoch: number,
+    effects: Effects,
+  ): EndpointUpdateResult["outcome"] {
     if (update.kind !== "snapshot") this.#chunks.forget();
     switch (update.kind) {
       case "pending":
-        return this.#result("kept", effects, subsets);
+        return "kept";
       case "resumed":
         for (const { content } of this.#slots.values()) noteDraining(content, effects);
         break;
       case "delta":
         if (this.#cursor?.version !== update.fromVersion || this.#cursor.epoch !== epoch) {
-          return this.#result("out-of-step", effects, subsets);
+          return "out-of-step";
         }
         effects.changes = [];
         this.#merge(update, update, effects);
         break;
       case "snapshot": {
         const collected = this.#chunks.add(update);
-        if (collected === undefined) return this.#result("out-of-step", effects, subsets);
-        if (!update.isLastChunk) return this.#result("collected", effects, subsets);
+        if (collected === undefined) return "out-of-step";
+        if (!update.isLastChunk) return "collected";
         this.#chunks.forget();
         this.#replace(collected, update, effects);
         break;
@@ -182,7 +194,7 @@ export class EndpointSet {
     if (effects.changed) this.#endpoints = undefined;
     this.#cursor = { epoch, version: update.version };
     this.#verify(update);
-    return this.#result("applied", effects, subsets);
+    return "applied";
   }
 
   #replace(collected: CollectedSnapshot, freshness: Freshness, effects: Effects): void {
@@ -377,16 +389,6 @@ export class EndpointSet {
     // The server has compared the digests itself before it sends `resumed`.
     const matches = kind === "resumed" || digestsEqual(digest, this.#digest);
     this.#mismatchCount = matches ? 0 : this.#mismatchCount + 1;
-  }
-
-  #result(
-    outcome: EndpointUpdateResult["outcome"],
-    effects: Effects,
-    subsets: DrainSubsets | undefined,
-  ): EndpointUpdateResult {
-    const digestMismatch = this.#mismatchCount >= MISMATCHES_UNTIL_ALARM;
-    const held = this.#heldCount > 0 || this.#ignoresReplacement(subsets);
-    return { outcome, ...effects, digestMismatch, held };
   }
 
   /**

@@ -1,9 +1,12 @@
 import { expect, test } from "vitest";
 import {
+  aDelta,
   anEndpoint,
+  aRemoval,
   aSnapshot,
   EMPTY_SNAPSHOT,
   ENDPOINT_A,
+  ENDPOINT_A_DRAINING,
   ENDPOINT_B,
   endpointsDigestOf,
   TEST_EPOCH,
@@ -90,6 +93,28 @@ test("an agent drops a service's cached defaults and resources if a settled repl
   table.apply(aSnapshot([ENDPOINT_A]), TEST_EPOCH + 1);
   expect(table.entry(KEY)).toMatchObject({ defaults: undefined, resources: undefined });
 });
+
+test.each([
+  { canaryWeight: 50, held: false },
+  { canaryWeight: 0, held: true },
+])(
+  "beside a refused replacement, a canary with the weight $canaryWeight leaves a drain held: $held",
+  ({ canaryWeight, held }) => {
+    const { table } = tableWith();
+    const backends = [
+      { subset: { version: "canary" }, weight: canaryWeight },
+      { subset: { version: "main" }, weight: 100 - canaryWeight },
+    ];
+    const resources = [{ kind: "Route", revision: 1, spec: JSON.stringify({ backends }) }];
+    table.subscribe("default", "orders");
+    table.apply({ ...record("round_robin"), resources }, TEST_EPOCH);
+    table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), TEST_EPOCH);
+    table.apply(aDelta(1, [ENDPOINT_A], { removals: [aRemoval("b", "evicted")] }), TEST_EPOCH);
+    const canary = { ...anEndpoint("c"), metadata: new Map([["version", "canary"]]) };
+    const restored = aSnapshot([ENDPOINT_A_DRAINING, ENDPOINT_B, canary], { version: 3 });
+    expect(table.apply(restored, TEST_EPOCH)?.held).toBe(held);
+  },
+);
 
 test("a wait for a service ends when the server says that the service is absent, but not while it is still unknown", async () => {
   const { table, clock } = tableWith();
