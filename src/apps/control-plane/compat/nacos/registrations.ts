@@ -9,8 +9,16 @@ import { decodeNativeField, type NacosName } from "./names.ts";
 import type { NacosInstance } from "./requests.ts";
 
 type Published = Map<InstanceId, RegisterInput>;
+type LostInstance = Pick<LeaseKey, "service" | "instanceId">;
 
-/** A replica that was just paused asks for a retry, but a Nacos client would report the error and abort its program's start. */
+function keyOf({ service, instanceId }: LostInstance): string {
+  return `${service}/${instanceId}`;
+}
+
+/**
+ * The registry refuses a registration with this code only when the replica was just paused. A Nacos client would not retry,
+ * but report the error and abort its program's start.
+ */
 function isPostponed(result: unknown): boolean {
   return result instanceof MeshError && result.code === "NOT_SYNCED";
 }
@@ -24,7 +32,7 @@ export class NacosRegistrations {
   readonly #session: AttachSession;
   readonly #published = new Map<ServiceKey, Published>();
   /** The leases that this replica lost or postponed. They are registered again at the client's next message. */
-  readonly #lost = new Set<LeaseKey>();
+  readonly #lost = new Map<string, LostInstance>();
 
   readonly #registry: Pick<RegistryService, "holderOf">;
 
@@ -52,9 +60,9 @@ export class NacosRegistrations {
     });
     const results = this.#session.register(wanted, (input) => input);
     for (const [i, input] of wanted.entries()) {
-      const { id: instanceId, registrationId } = input.instance;
-      if (isPostponed(results[i])) this.#lost.add({ service, instanceId, registrationId });
-      if (!isRefusal(results[i])) known.set(instanceId, input);
+      const lease = { service, instanceId: input.instance.id };
+      if (isPostponed(results[i])) this.#lost.set(keyOf(lease), lease);
+      if (!isRefusal(results[i])) known.set(lease.instanceId, input);
     }
     if (known.size > 0) this.#published.set(service, known);
     const refusal = results.find(isRefusal);
@@ -69,11 +77,11 @@ export class NacosRegistrations {
   /** Renews the client's leases, and registers lost instances again. */
   beat(): void {
     this.#session.beat();
-    for (const lease of this.#lost) this.#takeBack(lease);
+    for (const lease of this.#lost.values()) this.#takeBack(lease);
   }
 
   handleLeaseNotice(lease: LeaseKey, kind: SessionNoticeKind): void {
-    if (kind !== "evicted") this.#lost.add(lease);
+    if (kind !== "evicted") this.#lost.set(keyOf(lease), lease);
   }
 
   /** @param hasLeft deregisters the instances; otherwise they remain for the client's next connection */
@@ -96,12 +104,12 @@ export class NacosRegistrations {
     return holder?.isDraining && isOfNacos ? holder.instance.registrationId : undefined;
   }
 
-  #takeBack(lease: LeaseKey): void {
+  #takeBack(lease: LostInstance): void {
     const known = this.#published.get(lease.service);
     const input = known?.get(lease.instanceId);
     const [result] = input === undefined ? [] : this.#session.register([input], (one) => one);
     if (result instanceof MeshError && result.code !== "EVICTED") return;
-    this.#lost.delete(lease);
+    this.#lost.delete(keyOf(lease));
     if (input === undefined || result === undefined || result instanceof MeshError) return;
     // A superseded instance gets a new registration id.
     const { registrationId } = result.instance;
