@@ -4,6 +4,7 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import { isLongLived } from "./core/recent-use.ts";
 import { failsTooOften } from "./core/rollout.ts";
 import { isFirstRelease, isRolloutFinished } from "./core/rollout-spec.ts";
+import { REPORT_DELAY_MS } from "./core/step-time.ts";
 import type { VersionComparison } from "./core/step-traffic.ts";
 import { canCarry, describeShortage } from "./core/version-instances.ts";
 import { hasHealthyInstance, instancesWithLabels, isHealthy } from "./core/versions.ts";
@@ -47,7 +48,7 @@ function describeInstances({ rollout, members, comparison }: ProgressFacts): str
   if (isAlone && failsTooOften(spec, comparison))
     return `no old version is there to compare with, and over ${spec.errorIncrease} % of the new version's requests have failed, so it is not adopted`;
   if (isFirstRelease(spec))
-    return "there is no old version, so this one is adopted when it has stayed healthy for the step time";
+    return `there is no old version, so this one is adopted when it has stayed healthy for the step time, and at least ${REPORT_DELAY_MS / 1_000} s`;
   return isAlone && spec.percent !== 100 ? "the old version has no healthy instance" : undefined;
 }
 

@@ -2,6 +2,7 @@ import { isSmallBaseline, lacksOnlyBaseline } from "./analysis.ts";
 import { isFirstRelease, isLastStep, type RolloutSpec } from "./rollout-spec.ts";
 import { sumSamples } from "./sample.ts";
 import { isStepTooSmall } from "./step-fit.ts";
+import { REPORT_DELAY_MS } from "./step-time.ts";
 import {
   type ComparisonOptions,
   NO_BASELINE,
@@ -22,9 +23,6 @@ const MAX_GONE_MS = 60_000;
 
 /** A first release is broken if it has failed this many requests, and more than it has answered. */
 const MANY_FAILURES = 10;
-
-/** Until a first release has served for this long, the reports of its failed requests may still be on their way. */
-const REPORTS_ARRIVE_MS = 5_000;
 
 /** How long each condition has held, in milliseconds; 0 if it does not hold. */
 export interface VersionDowntimes {
@@ -182,7 +180,7 @@ function withoutOldVersion(
   const { nowMs, traffic, carriesMs, oldGoneMs } = facts;
   const works = carriesMs >= spec.stepTimeMs && !failsTooOften(spec, comparison);
   if (isFirstRelease(spec))
-    return works && carriesMs >= REPORTS_ARRIVE_MS
+    return works && carriesMs >= REPORT_DELAY_MS
       ? toAdoptedRollout(spec, "there was no old version to compare with", facts)
       : undefined;
   if (oldGoneMs < MAX_GONE_MS) return undefined;

@@ -1,5 +1,5 @@
-/** The shortest pause between responses that can count as stopped traffic. Reports can be a few seconds late. */
-const MIN_GAP_MS = 5_000;
+/** The agents' reports can be this late, so a shorter silence proves neither that traffic has stopped nor that no request failed. */
+export const REPORT_DELAY_MS = 5_000;
 
 /** The longest tolerated gap between responses, as a share of the step time, so long steps allow sparse traffic. */
 const GAP_SHARE = 0.25;
@@ -11,7 +11,7 @@ export class StepTimer {
   #answeredAtMs: number;
 
   constructor(stepTimeMs: number, nowMs: number) {
-    this.#maxGapMs = Math.max(MIN_GAP_MS, GAP_SHARE * stepTimeMs);
+    this.#maxGapMs = Math.max(REPORT_DELAY_MS, GAP_SHARE * stepTimeMs);
     this.#leftMs = stepTimeMs;
     this.#answeredAtMs = nowMs;
   }
