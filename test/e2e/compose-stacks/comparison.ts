@@ -4,6 +4,9 @@ import type { Measurement, Trial } from "./trial.ts";
 
 const TOLERANCE_MS = 3_000;
 
+/** An engine that starts Weir too needs about 4 s longer on two cores. README.md has the measurement. */
+const ENGINE_RESTART_TOLERANCE_MS = 6_000;
+
 /** A lookup that is in flight when Docker's resolver stops is lost, in both modes, and glibc repeats it after 5 s. */
 const LOST_LOOKUP_MS = 6_000;
 
@@ -11,7 +14,9 @@ const LOST_LOOKUP_MS = 6_000;
 export function findRegressions(plain: Trial, weir: Trial): string[] {
   const outages = plain.measurements.flatMap((before) => {
     const after = counterpart(weir, before);
-    if (after === undefined || outageMs(after) <= outageMs(before) + TOLERANCE_MS) return [];
+    const toleranceMs =
+      before.operation === "engine-restart" ? ENGINE_RESTART_TOLERANCE_MS : TOLERANCE_MS;
+    if (after === undefined || outageMs(after) <= outageMs(before) + toleranceMs) return [];
     if (after.operation === "live-restore" && outageMs(after) <= LOST_LOOKUP_MS) return [];
     return `${titleOf(before)}: an outage of ${outageMs(after)} ms instead of ${outageMs(before)} ms`;
   });
