@@ -10,6 +10,7 @@ import { quietLog } from "../../../../../test/support/control-plane/control-plan
 import { policyChange } from "../../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../../shared/core/names.ts";
+import { natsStorageFullError } from "../../../../shared/nats/jetstream-trouble.ts";
 import type { BucketStream } from "../bucket-stream.ts";
 import { bucketKeyOf } from "./nats-bucket.ts";
 import { NatsStore } from "./nats-store.ts";
@@ -94,6 +95,20 @@ test.each(["facts", "last", "publish"] as const)(
     expect(outcomes).toEqual(Array(40).fill(expect.stringMatching(NO_QUORUM)));
   },
 );
+
+test("a queued deletion is stored although the changes before it were refused for lack of storage", async () => {
+  const { stream, store, write, advance, outcomes } = await openStore();
+  stream.publish.mockImplementation(async (key?: string) => {
+    if (!key?.includes("gone")) throw natsStorageFullError("insufficient resources");
+    return 1;
+  });
+  for (let index = 0; index < 40; index++) write(`service-${index}`);
+  const change = policyChange(serviceKey("default", "gone"), "random");
+  const deleted = store.write({ ...change, spec: undefined }).catch((error: Error) => error);
+  await advance(500);
+  expect(outcomes).toEqual(Array(40).fill(expect.stringContaining("storage is used up")));
+  expect(await deleted).toMatchObject({ key: change.key, revision: 1 });
+});
 
 test("a write that is blocked by a stalled read fails at its deadline and is never sent", async () => {
   const { stream, timeOut, rereadSlowly, write, advance, outcomes } = await openStore();

@@ -150,9 +150,13 @@ export class NatsStore implements ResourceStore, SharedStore {
     const lane = this.#writeCount++ % MAX_WRITING;
     const failure = this.#failure;
     this.#lanes[lane] ??= new SerialQueue();
-    return this.#lanes[lane].run(() =>
-      this.#failure === failure ? this.#write(change) : Promise.reject(this.#failure),
-    );
+    return this.#lanes[lane].run(() => {
+      // A full store still accepts deletions, which are the way to free it.
+      const isUnaffected = change.spec === undefined && isStorageFull(this.#failure?.cause);
+      return this.#failure === failure || isUnaffected
+        ? this.#write(change)
+        : Promise.reject(this.#failure);
+    });
   }
 
   async clear({ etag: _, revision, ...over }: Revision, term: number): Promise<boolean> {
