@@ -5,7 +5,8 @@ export class HeardPeers {
   readonly #timeline: SimTimeline;
   /** When each peer's last heartbeat arrived, at any process of this replica. */
   readonly #heardAtMs = new Map<string, number>();
-  #known = new Set<string>();
+  /** When the current process learned of each peer. A peer on its disk has always been known. */
+  #knownSinceMs = new Map<string, number>();
 
   constructor(timeline: SimTimeline) {
     this.#timeline = timeline;
@@ -13,17 +14,21 @@ export class HeardPeers {
 
   /** Records the start of a process. @param saved the peers that are listed on its disk */
   started(saved: readonly string[]): void {
-    this.#known = new Set(saved);
+    this.#knownSinceMs = new Map(saved.map((peer) => [peer, Number.NEGATIVE_INFINITY]));
   }
 
   heard(peer: string): void {
     this.#heardAtMs.set(peer, this.#timeline.nowMs);
-    this.#known.add(peer);
+    if (!this.knows(peer)) this.#knownSinceMs.set(peer, this.#timeline.nowMs);
   }
 
   /** Whether the current process can know of the peer, from its disk or from a heartbeat. */
   knows(peer: string): boolean {
-    return this.#known.has(peer);
+    return this.#knownSinceMs.has(peer);
+  }
+
+  knownSinceMs(peer: string): number {
+    return this.#knownSinceMs.get(peer) ?? Number.POSITIVE_INFINITY;
   }
 
   heardAtMs(peer: string): number {

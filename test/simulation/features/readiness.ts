@@ -24,6 +24,9 @@ const LONGEST_STAY_MS = 330_000;
 /** A replica that has been out of contact for this long has disconnected its clients. */
 const APART_MS = 25_000;
 
+/** Clients ask for their instances' readiness at this interval, so a response can repeat a decision of this age. */
+const POLL_MS = 5_000;
+
 /** The observed bus connectivity of one replica process. */
 interface Run {
   readonly bus: Bus;
@@ -132,7 +135,6 @@ class ReadinessInvariants {
   /** Checks that an instance reported as ready is known to the other replicas. Only its first report is checked. */
   announced(name: string, records: readonly InstanceRecord[]): void {
     const { replicas, timeline } = this.#world;
-    const peers = replicas.find((one) => one.name === name)?.peers;
     for (const { service, id, instance } of records) {
       const { registrationId } = instance;
       if (this.#announced.has(registrationId)) continue;
@@ -141,7 +143,7 @@ class ReadinessInvariants {
         const run = this.#runs.get(other.name);
         const state = other.plane?.registry.records.stateOf(service.key, id);
         if (run === undefined || state === undefined) continue;
-        if (other.name !== name && peers?.knows(other.name) !== true) continue;
+        if (other.name !== name && !this.#knewInTime(name, other.name, registrationId)) continue;
         if (state.some((process) => process.registrationId === registrationId)) continue;
         if (other.isStopping || timeline.nowMs - run.startedAtMs < APART_MS) continue;
         // Clients poll every 5 s, so the response may describe the state before an outage.
@@ -150,6 +152,15 @@ class ReadinessInvariants {
           this.#world.violate(`${name} announced ${registrationId}, which ${other.name} lacks`);
       }
     }
+  }
+
+  /** A replica that lost its disk cannot wait for a peer that it first hears of after it has confirmed an instance. */
+  #knewInTime(name: string, peer: string, registrationId: string): boolean {
+    const { replicas, timeline, ledger } = this.#world;
+    const sinceMs = replicas.find((one) => one.name === name)?.peers.knownSinceMs(peer);
+    const acceptedAtMs = ledger.find(registrationId)?.life.acceptedAtMs ?? timeline.nowMs;
+    const latestMs = Math.max(Math.min(acceptedAtMs, timeline.nowMs), timeline.nowMs - POLL_MS);
+    return sinceMs !== undefined && sinceMs <= latestMs;
   }
 
   #checkClaims({ name, plane }: SimReplica, { hasConnected }: Run): void {
