@@ -4,6 +4,7 @@ import type { PeerContact } from "./contact.ts";
 import { hlcAt } from "./core/hlc.ts";
 import { hasReturned } from "./core/process-order.ts";
 import type { InstanceRecord } from "./core/record.ts";
+import type { RegistrationTimes } from "./core/registration-dates.ts";
 
 const POLL_EVERY_MS = 250;
 
@@ -18,7 +19,7 @@ const MAX_PENDING = 1_000;
 
 export interface LateDeregistration {
   find(): InstanceRecord | undefined;
-  /** @param atHlc the time of the request, so that a registration repeated since then is kept */
+  /** @param atHlc the time of the request, so that a peer keeps a registration that was repeated there since then */
   end(record: InstanceRecord, atHlc: number): void;
 }
 
@@ -35,13 +36,19 @@ interface Pending extends LateDeregistration {
 export class LateDeregistrations {
   readonly #clock: Clock;
   readonly #contact: Pick<PeerContact, "hearsEveryone">;
+  readonly #dates: Pick<RegistrationTimes, "lastRepeated">;
   readonly #pending = new BoundedMap<string, Pending>(MAX_PENDING);
   #cancel: (() => void) | undefined;
 
   /** @param clock a clock with the cluster's agreed wall time */
-  constructor(clock: Clock, contact: Pick<PeerContact, "hearsEveryone">) {
+  constructor(
+    clock: Clock,
+    contact: Pick<PeerContact, "hearsEveryone">,
+    dates: Pick<RegistrationTimes, "lastRepeated">,
+  ) {
     this.#clock = clock;
     this.#contact = contact;
+    this.#dates = dates;
   }
 
   /** @param key identifies the request, so that a repeat replaces the pending entry */
@@ -68,7 +75,8 @@ export class LateDeregistrations {
       this.#pending.delete(key);
       if (freesId && hasReturned(record.instance.registrationId)) continue;
       const atHlc = hlcAt(atMs + offsetMs - MARGIN_MS);
-      if (record.firstRegisteredHlc < atHlc) end(record, atHlc);
+      const sentHlc = Math.max(record.firstRegisteredHlc, this.#dates.lastRepeated(record) ?? 0);
+      if (sentHlc < atHlc) end(record, atHlc);
     }
     if (this.#contact.hearsEveryone) this.#pending.clear();
     this.#cancel =

@@ -49,7 +49,11 @@ export class RegistryReplica {
     this.replicaId = options.registry.replicaId;
     this.registry = options.registry.records;
     this.sessions = options.sessions;
-    this.lateDeregistrations = new LateDeregistrations(options.clock, options.contact);
+    this.lateDeregistrations = new LateDeregistrations(
+      options.clock,
+      options.contact,
+      this.registry.dates,
+    );
   }
 
   /** @throws MeshError when the registration is refused */
