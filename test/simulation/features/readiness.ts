@@ -31,6 +31,7 @@ const POLL_MS = 5_000;
 interface Run {
   readonly bus: Bus;
   readonly startedAtMs: number;
+  readonly canLead: boolean;
   hasConnected: boolean;
   /** When the running replica was first seen without a bus connection. */
   offSinceMs: number | undefined;
@@ -78,7 +79,8 @@ export const READINESS_FEATURE: SimFeature<"lone_start"> = {
     world.eachSecond(() => laws.look());
     return {
       actions: { lone_start: (step) => loneStart(world, step) },
-      started: (_, { name }, { cluster }) => cluster && laws.started(name, cluster.bus),
+      started: (_, { name }, { cluster }) =>
+        cluster && laws.started(name, cluster.bus, cluster.leadership !== undefined),
       announced: (name, records) => laws.announced(name, records),
     };
   },
@@ -106,9 +108,16 @@ class ReadinessInvariants {
     this.#world = world;
   }
 
-  started(name: string, bus: Bus): void {
+  started(name: string, bus: Bus, canLead: boolean): void {
     const startedAtMs = this.#world.timeline.nowMs;
-    const run = { bus, startedAtMs, hasConnected: false, offSinceMs: undefined, visits: new Map() };
+    const run = {
+      bus,
+      startedAtMs,
+      canLead,
+      hasConnected: false,
+      offSinceMs: undefined,
+      visits: new Map(),
+    };
     bus.onState(({ kind }) => {
       run.hasConnected ||= kind === "connected";
       run.offSinceMs = undefined;
@@ -158,9 +167,13 @@ class ReadinessInvariants {
   #knewInTime(name: string, peer: string, registrationId: string): boolean {
     const { replicas, timeline, ledger } = this.#world;
     const sinceMs = replicas.find((one) => one.name === name)?.peers.knownSinceMs(peer);
+    const run = this.#runs.get(name);
+    if (sinceMs === undefined || run === undefined || sinceMs > timeline.nowMs) return false;
+    // A new replica that knows of no peer confirms nothing, unless it leads.
+    if (!run.canLead && sinceMs - run.startedAtMs < APART_MS) return true;
     const acceptedAtMs = ledger.find(registrationId)?.life.acceptedAtMs ?? timeline.nowMs;
     const latestMs = Math.max(Math.min(acceptedAtMs, timeline.nowMs), timeline.nowMs - POLL_MS);
-    return sinceMs !== undefined && sinceMs <= latestMs;
+    return sinceMs <= latestMs;
   }
 
   #checkClaims({ name, plane }: SimReplica, { hasConnected }: Run): void {
