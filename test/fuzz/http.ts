@@ -2,6 +2,7 @@ import type { Random } from "../../src/shared/core/random.ts";
 import {
   findExplainingRule,
   INTERIM_BODY_RULE,
+  OPTION_LIST_RULE,
   REFUSED_BY_NODE,
   REFUSED_BY_WEIR,
   RESPONSES_REFUSED_BY_NODE,
@@ -75,6 +76,10 @@ function compareRequests(report: FuzzReport, bytes: Buffer, differ: Differ): voi
       formatParsedMessage(ours) === formatParsedMessage(theirs)
     )
       continue;
+    if (i === node.messages.length && closesWithinOption(node)) {
+      countRule(report, OPTION_LIST_RULE);
+      return;
+    }
     const isExplained =
       stopsEarly(weir, node, i) ||
       isListed(report, REFUSED_BY_WEIR, weir.fault) ||
@@ -89,6 +94,16 @@ function stopsEarly(weir: HttpParseResult, node: HttpParseResult, at: number): b
   if (weir.fault === CLOSED_FAULT && at === weir.messages.length) return true;
   const last = node.messages.at(-1);
   return at === node.messages.length && last?.fields.some(([name]) => name === "upgrade") === true;
+}
+
+function closesWithinOption({ messages, fault }: HttpParseResult): boolean {
+  const values = messages.at(-1)?.fields.filter(([name]) => name === "connection") ?? [];
+  const options = values.flatMap(([, value]) => value.split(",").map((option) => option.trim()));
+  return (
+    fault.startsWith("Data after") &&
+    options.some((option) => /^close\s/i.test(option)) &&
+    !options.some((option) => /^close$/i.test(option))
+  );
 }
 
 function compareResponse(report: FuzzReport, bytes: Buffer, random: Random, differ: Differ): void {

@@ -46,6 +46,9 @@ export const RESPONSES_REFUSED_BY_NODE: readonly ListedDifference[] = [
  */
 export const INTERIM_BODY_RULE = "an interim response has no body, whatever length it names";
 
+/** The rule for `Connection: close x-a`, in which Node's parser finds the option `close`. Source: RFC 9110, 5.6.1. */
+export const OPTION_LIST_RULE = "only commas separate connection options";
+
 /** @returns the rule that explains a parser error, or `undefined`. */
 export function findExplainingRule(
   listed: readonly ListedDifference[],
