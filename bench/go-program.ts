@@ -15,7 +15,7 @@ export async function goProgram(source: string, version: string): Promise<string
   const env = { ...process.env, GOBIN: folder };
   await promisify(execFile)("go", ["install", `${source}@${version}`], { env }).catch(
     (cause: unknown) => {
-      throw new Error(`${source} could not be built: it needs Go 1.25 or newer`, { cause });
+      throw new Error(`${source} could not be built: it needs Go 1.27 or newer`, { cause });
     },
   );
   return binary;
@@ -34,7 +34,7 @@ async function build(folder: string): Promise<string> {
   const binary = join(tmpdir(), "weir-bench-go", folder.replaceAll("/", "-"));
   await promisify(execFile)("go", ["build", "-o", binary, "."], { cwd: pathOf(folder) }).catch(
     (cause: unknown) => {
-      throw new Error(`bench/${folder} could not be built: it needs Go 1.26 or newer`, { cause });
+      throw new Error(`bench/${folder} could not be built: it needs Go 1.27 or newer`, { cause });
     },
   );
   return binary;

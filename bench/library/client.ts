@@ -10,7 +10,7 @@ async function run(milliseconds: number): Promise<Span> {
   const endAt = startedAt + milliseconds;
   const before = process.cpuUsage();
   const loop = async (): Promise<void> => {
-    for (let now = performance.now(); now < endAt; ) {
+    for (let now = performance.now(); now < endAt;) {
       await call();
       const after = performance.now();
       times.push(after - now);

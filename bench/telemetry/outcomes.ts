@@ -68,7 +68,7 @@ export async function pathGrowth(backends: readonly Backend[]): Promise<Figures>
   const launcher = ["env", `NODE_OPTIONS=${NODE_FLAGS.join(" ")}`];
   const agent = await startAgent(server.address, instances, "http1", { launcher });
   const heldAfter = async (requests: number) => {
-    for (let sent = 0; sent < requests; )
+    for (let sent = 0; sent < requests;)
       sent += (await loadRound(agent, load)).requestsPerSecond * ROUND_SECONDS;
     await sleep(3_000);
     return { agent: await heldBytes(agent), replica: await heldBytes(server) };

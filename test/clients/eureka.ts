@@ -19,7 +19,7 @@ const FOLDER = join(tmpdir(), `weir-eureka-${userInfo().uid}`);
 
 const PYTHON_PACKAGES = [
   ...["py-eureka-client==0.13.3", "ifaddr==0.2.0", "dnspython==2.9.2", "httpx==0.29.0"],
-  ...["httpcore==1.0.9", "h11==0.16.0", "anyio==4.16.0", "idna==3.22", "certifi==2026.10.19.post1"],
+  ...["httpcore==1.0.9", "h11==0.16.0", "anyio==4.17.0", "idna==3.22", "certifi==2026.10.19.post1"],
   "typing-extensions==4.16.0",
 ];
 

@@ -24,12 +24,12 @@ export const NACOS_CLIENTS: readonly ClientUnderTest[] = [
     run: serviceClientTest(weirAsNacos, pythonClient),
   },
   {
-    name: "nacos-client 3.2.1",
+    name: "nacos-client 3.3.1",
     isSmall: false,
     run: serviceClientTest(weirAsNacos, () => buildJavaProgram(join(SOURCES, "java"), FOLDER)),
   },
   { name: "npm nacos 2.6.0", isSmall: false, run: serviceClientTest(weirAsHttp, nodeClient) },
-  { name: "Dubbo 3.3.7 with nacos-client", isSmall: false, run: dubbo },
+  { name: "Dubbo 3.3.8 with nacos-client", isSmall: false, run: dubbo },
 ];
 
 async function weirAsHttp(stage: Stage): Promise<ClientRegistry> {

@@ -31,7 +31,7 @@ export async function buildSuiteProgram(source: string): Promise<string> {
   try {
     return await buildGo(MODULE, `conformance-${basename(source)}`, source);
   } catch (cause) {
-    const need = "it needs Go 1.26 or newer, and access to Go's module proxy";
+    const need = "it needs Go 1.27 or newer, and access to Go's module proxy";
     throw new Error(`${source} could not be built: ${need}\n${cause}`, { cause });
   }
 }

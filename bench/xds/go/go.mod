@@ -1,6 +1,6 @@
 module weir.dev/bench/xds
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/envoyproxy/go-control-plane v0.15.0

@@ -1,8 +1,8 @@
 module consulclient
 
-go 1.26.7
+go 1.27.0
 
-require github.com/hashicorp/consul/api v1.34.5
+require github.com/hashicorp/consul/api v1.35.0
 
 require (
 	github.com/armon/go-metrics v0.4.1 // indirect

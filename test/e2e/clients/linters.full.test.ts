@@ -8,7 +8,7 @@ import { installPythonPackage } from "./programs.ts";
 const LINTERS = [
   "ruff==0.17.8",
   "mypy==2.5.0",
-  "types-grpcio==1.85.0.20261028",
+  "types-grpcio==1.86.1.20261226",
   "types-protobuf==7.37.0.20261227",
 ];
 

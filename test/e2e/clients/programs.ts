@@ -134,7 +134,7 @@ export async function installPythonPackage(): Promise<string> {
 
 /** Installs gunicorn, uvicorn and gevent. @returns the folder for PYTHONPATH */
 export function installPythonServers(): Promise<string> {
-  const servers = ["gunicorn==27.0.1", "uvicorn==0.58.0", "gevent==26.9.0"];
+  const servers = ["gunicorn==27.0.1", "uvicorn==0.59.1", "gevent==26.9.0"];
   return installWithPip(servers.join("-"), [], servers);
 }
 

@@ -7,14 +7,14 @@ import { runProgramIn, terminalEnvironment } from "../../support/programs/npm.ts
 import { installPythonPackage, installPythonServers } from "../clients/programs.ts";
 import { goInstallCommands, goSources, nodeSources, pythonSources } from "./sources.ts";
 
-const PYTHON_PACKAGES = ["flask==3.1.3", "fastapi==0.170.9"];
+const PYTHON_PACKAGES = ["flask==3.1.3", "fastapi==0.171.0"];
 
 const NODE_PACKAGES = [
   "express@5.3.0",
   "fastify@5.12.10",
-  "pm2@7.0.4",
+  "pm2@7.1.4",
   "esbuild@0.28.2",
-  "rolldown@1.2.19",
+  "rolldown@1.6.0",
 ];
 
 /** The working directory and the additional environment of an application's commands. */

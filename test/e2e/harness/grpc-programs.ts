@@ -90,7 +90,7 @@ export async function nodeGrpcPrograms(): Promise<GrpcPrograms> {
   };
 }
 
-/** @throws Error where Maven or a JDK (17 or newer) is not installed, or Maven cannot reach its packages. */
+/** @throws Error where Maven or a JDK (25 or newer) is not installed, or Maven cannot reach its packages. */
 export async function buildJavaGrpcPrograms(): Promise<GrpcPrograms> {
   const java = await buildJavaProgram(SOURCES, FOLDER);
   return {

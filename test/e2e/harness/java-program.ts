@@ -12,7 +12,7 @@ import { runProgramIn } from "../../support/programs/npm.ts";
  * @param main the main class.
  * @param properties Maven properties for the `pom.xml`.
  * @returns the command that starts the program.
- * @throws Error if Maven or a JDK (17 or newer) is missing, or Maven cannot download its packages.
+ * @throws Error if Maven or a JDK (25 or newer) is missing, or Maven cannot download its packages.
  */
 export async function buildJavaProgram(
   sources: string,

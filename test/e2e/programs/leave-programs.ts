@@ -15,7 +15,7 @@ const SOURCES = fileURLToPath(new URL("leave", import.meta.url));
 const PYTHON_PACKAGES = [
   ...["flask==3.1.3", "werkzeug==3.1.9", "jinja2==3.1.6", "markupsafe==3.0.4"],
   ...["itsdangerous==2.2.0", "blinker==1.9.0", "click==8.5.1"],
-  ...["gunicorn==27.0.1", "uvicorn==0.58.0", "h11==0.16.0"],
+  ...["gunicorn==27.0.1", "uvicorn==0.59.1", "h11==0.16.0"],
 ];
 
 /**

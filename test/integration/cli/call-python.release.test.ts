@@ -12,8 +12,8 @@ const PYTHON_TIMEOUT_MS = 300_000;
 
 const PYTHON_PACKAGES = [
   "grpcio==1.86.1",
-  "grpcio-reflection==1.86.0",
-  "grpcio-health-checking==1.86.0",
+  "grpcio-reflection==1.86.1",
+  "grpcio-health-checking==1.86.1",
 ];
 
 /** A gRPC server that supports only the older (v1alpha) reflection API. */

@@ -8,12 +8,12 @@
     <dependency>
       <groupId>org.apache.dubbo</groupId>
       <artifactId>dubbo</artifactId>
-      <version>3.3.7</version>
+      <version>3.3.8</version>
     </dependency>
     <dependency>
       <groupId>com.alibaba.nacos</groupId>
       <artifactId>nacos-client</artifactId>
-      <version>3.2.1</version>
+      <version>3.3.1</version>
     </dependency>
   </dependencies>
 </project>

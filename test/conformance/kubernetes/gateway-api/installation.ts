@@ -25,7 +25,7 @@ export async function runGo(...args: string[]): Promise<string> {
   try {
     return (await promisify(execFile)("go", args, { cwd: MODULE })).stdout.trim();
   } catch (cause) {
-    const need = "the Gateway API's suite needs Go 1.26 or newer, and access to Go's module proxy";
+    const need = "the Gateway API's suite needs Go 1.27 or newer, and access to Go's module proxy";
     throw new Error(`${need}\n${cause}`, { cause });
   }
 }
