@@ -3,7 +3,7 @@
 #   docker run --read-only -p 127.0.0.1:7400:7400 weir server --listen 0.0.0.0:7400 --insecure
 #
 # Any image with Node 22.19 or newer works as a base, because no package needs native code.
-ARG NODE_IMAGE=node:24-alpine
+ARG NODE_IMAGE=node:26-alpine
 
 FROM ${NODE_IMAGE} AS build
 WORKDIR /weir

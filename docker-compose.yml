@@ -56,7 +56,7 @@ x-weir: &weir
   build:
     context: .
     args:
-      NODE_IMAGE: ${NODE_IMAGE:-node:24-alpine}
+      NODE_IMAGE: ${NODE_IMAGE:-node:26-alpine}
       WEIR_COMMIT: ${WEIR_COMMIT:-}
   # Up to 20 s for drains, and 20 s for requests in flight. An agent stops before the services of its host.
   stop_grace_period: 60s
@@ -97,7 +97,7 @@ x-python: &python
 
 x-node: &node
   <<: *hardened
-  image: ${NODE_IMAGE:-node:24-alpine}
+  image: ${NODE_IMAGE:-node:26-alpine}
   user: "1000:1000"
   command: ["node", "/srv/echo.mjs"]
   volumes: ["./packaging/compose:/srv:ro"]

@@ -25,7 +25,7 @@ jobs:
     # As root in Debian, the set-up installs the servers that tests need. The partition test makes network
     # namespaces, and the tests of a full disk mount one.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v7
@@ -35,12 +35,16 @@ jobs:
       # The set-up builds the NATS version of packaging/versions.json with Go.
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - name: Install the programs that the set-up does not
         run: |
           apt-get -qq update
-          apt-get -qq install -y --no-install-recommends maven default-jdk-headless
+          apt-get -qq install -y --no-install-recommends maven
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -86,10 +90,10 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - run: sudo apt-get -qq update && sudo apt-get -qq install -y debootstrap debian-archive-keyring systemd-container
       - name: Allow traffic between the containers, which Docker's default policy drops
@@ -104,5 +108,5 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       - run: npm run compose:test

@@ -21,7 +21,7 @@ jobs:
     timeout-minutes: 150
     # The runs need Debian's packages, root and network namespaces.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v7
@@ -30,15 +30,19 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - name: Install the programs that the set-up does not
         env:
           DEBIAN_FRONTEND: noninteractive
         run: |
           apt-get -qq update
-          apt-get -qq install -y --no-install-recommends maven default-jdk-headless jq \
+          apt-get -qq install -y --no-install-recommends maven jq \
             mariadb-server redis-server rabbitmq-server python3-pika python3-redis
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -60,7 +64,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - name: Install Traefik for the Compose stacks
         run: |

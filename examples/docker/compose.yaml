@@ -2,7 +2,7 @@
 name: weir-shop
 
 x-node: &node
-  image: ${NODE_IMAGE:-node:24-alpine}
+  image: ${NODE_IMAGE:-node:26-alpine}
   command: node /srv/shop.mjs
   init: true
   volumes: ["./shop.mjs:/srv/shop.mjs:ro"]

@@ -27,10 +27,7 @@ interface FileEnd {
 }
 
 export type TestEvent =
-  | { readonly type: "start"; readonly fileCount: number }
-  | Failure
-  | Skip
-  | FileEnd;
+  { readonly type: "start"; readonly fileCount: number } | Failure | Skip | FileEnd;
 
 /** A test that may be skipped in CI. */
 export interface AllowedSkip {

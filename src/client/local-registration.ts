@@ -19,13 +19,7 @@ export const MAX_REGISTER_BATCH = 1_000;
  * - `evicted`: final.
  */
 export type RegistrationStatus =
-  | "starting"
-  | "away"
-  | "sent"
-  | "registered"
-  | "refused"
-  | "superseded"
-  | "evicted";
+  "starting" | "away" | "sent" | "registered" | "refused" | "superseded" | "evicted";
 
 export interface LocalRegistration {
   local: LocalInstance;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { EndpointLoad } from "../../src/balancing/core/endpoint-load.ts";
 import { newPolicy } from "../../src/balancing/core/new-policy.ts";
@@ -48,8 +48,8 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
     expect(policyOver(name, []).pick(0, seededRandom(1), 1)).toBeUndefined();
   });
 
-  test("a balancing policy picks only endpoints from its candidate list", () => {
-    fc.assert(
+  test("a balancing policy picks only endpoints from its candidate list", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.record({ weight: fc.nat(10_000), inFlight: fc.nat(5) }), { minLength: 1 }),
         fc.integer(),
@@ -64,8 +64,8 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
     );
   });
 
-  test("a balancing policy never picks an endpoint with weight 0 while another has a positive weight", () => {
-    fc.assert(
+  test("a balancing policy never picks an endpoint with weight 0 while another has a positive weight", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom(0, 0, 1, 100), { minLength: 2, maxLength: 12 }),
         fc.integer(),
@@ -94,8 +94,8 @@ describe.each(POLICY_NAMES)("the %s policy", (name) => {
     expect(run(42)).toEqual(run(42));
   });
 
-  test("a balancing policy never picks an endpoint that an update has removed [full]", () => {
-    fc.assert(
+  test("a balancing policy never picks an endpoint that an update has removed [full]", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uniqueArray(fc.nat(19), { maxLength: 20 }), { minLength: 1, maxLength: 8 }),
         fc.integer(),
@@ -167,8 +167,8 @@ describe.each(WEIGHTED)("the %s policy with weights", (name) => {
 describe.each(["least_request", "least_request_full_scan", "peak_ewma"] as const)(
   "the %s policy under load",
   (name) => {
-    test("of two endpoints, a load-aware policy always picks the one with fewer requests in flight", () => {
-      fc.assert(
+    test("of two endpoints, a load-aware policy always picks the one with fewer requests in flight", async () => {
+      await fc.assert(
         fc.property(fc.nat(100), fc.nat(100), fc.integer(), (inFlightA, inFlightB, seed) => {
           fc.pre(inFlightA !== inFlightB);
           const loads = equalLoads(2);

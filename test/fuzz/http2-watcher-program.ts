@@ -2,7 +2,7 @@
  * Runs well-behaved endpoints and a well-behaved client, which sends requests continuously and reports its highest
  * latency. It runs in its own process, so the fuzzer cannot delay it.
  */
-import { connect, createServer as createHttp2Server } from "node:http2";
+import { connect, createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { startServer } from "../support/proxy/proxy.ts";
@@ -27,7 +27,7 @@ const LARGE = Buffer.alloc(200_000, "x");
 let openStreams = 0;
 const http2 = createHttp2Server();
 http2.on("sessionError", () => {});
-http2.on("stream", (stream, headers) => {
+http2.on("stream", (stream: ServerHttp2Stream, headers) => {
   openStreams++;
   stream.on("close", () => openStreams--);
   stream.on("error", () => {});

@@ -45,7 +45,7 @@ export async function shrinkScenario(task: ShrinkTask): Promise<Scenario> {
   // Short suffixes cost little, and all of them together cost no more than two whole runs.
   for (let count = 4; count < shrinker.best.steps.length; count *= 2)
     await shrinker.attempt(suffixOf(shrinker.best, count));
-  for (let former: Scenario | undefined; former !== shrinker.best; ) {
+  for (let former: Scenario | undefined; former !== shrinker.best;) {
     former = shrinker.best;
     await simplify(shrinker);
   }
@@ -120,7 +120,7 @@ class Shrinker {
   ): Promise<void> {
     let size = partsOf(this.best).length;
     while (size > 0) {
-      for (let at = 0; at < partsOf(this.best).length; ) {
+      for (let at = 0; at < partsOf(this.best).length;) {
         const parts = partsOf(this.best).slice(at, at + size);
         if (!(await this.#attemptAny(candidatesWithout(this.best, parts)))) at += size;
       }

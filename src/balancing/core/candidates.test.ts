@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { endpointNamed, failedHealth } from "../../../test/support/proxy/loads.ts";
 import type { Endpoint, EndpointState } from "../../shared/core/endpoint.ts";
@@ -181,7 +181,7 @@ test.each<{ shapes: Shape[]; ejected?: string; picked: string; because: string }
   },
 );
 
-test("selectLevels groups endpoints into levels sorted by priority, the levels' traffic shares sum to 1, and a level is empty only if all endpoints are unhealthy", () => {
+test("selectLevels groups endpoints into levels sorted by priority, the levels' traffic shares sum to 1, and a level is empty only if all endpoints are unhealthy", async () => {
   const endpoint = fc
     .record({
       state: fc.constantFrom<EndpointState>("healthy", "unhealthy", "suspect", "draining"),
@@ -189,7 +189,7 @@ test("selectLevels groups endpoints into levels sorted by priority, the levels' 
       weight: fc.constantFrom(0, 100),
     })
     .map((shape): Endpoint => endpointNamed("e", shape));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(endpoint), (endpoints) => {
       const levels = selectLevels(endpoints.map((content) => new EndpointLoad(content)));
       const isDown = endpoints.every(({ state }) => state === "unhealthy");

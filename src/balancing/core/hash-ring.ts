@@ -81,7 +81,7 @@ export class HashRing {
     let turnKey = key | 0;
     let turns = 0;
     let next = this.#indexOf(start);
-    for (let passed = 0; passed <= MAX_PASSED; ) {
+    for (let passed = 0; passed <= MAX_PASSED;) {
       const farthest = start + (best.score[0] ?? 0) * this.#maxWeight - turns * TURN;
       const isTurn = farthest >= TURN;
       const end = isTurn ? this.#marks.length : this.#endOf(Math.max(0, farthest) | 0);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { endpointNamed, equalLoads, loadsWithWeights } from "../../../test/support/proxy/loads.ts";
@@ -17,8 +17,8 @@ function owners(loads: readonly EndpointLoad[], bound?: LoadLimitOptions): strin
 
 const weightLists = fc.array(fc.integer({ min: 1, max: 10_000 }), { minLength: 2, maxLength: 10 });
 
-test("rendezvous hashing picks the same endpoint for a key regardless of the endpoints' order", () => {
-  fc.assert(
+test("rendezvous hashing picks the same endpoint for a key regardless of the endpoints' order", async () => {
+  await fc.assert(
     fc.property(weightLists, (weights) => {
       const loads = loadsWithWeights(...weights);
       expect(owners(loads.toReversed())).toEqual(owners(loads));
@@ -26,8 +26,8 @@ test("rendezvous hashing picks the same endpoint for a key regardless of the end
   );
 });
 
-test("removing an endpoint moves its keys and no others [full]", () => {
-  fc.assert(
+test("removing an endpoint moves its keys and no others [full]", async () => {
+  await fc.assert(
     fc.property(weightLists, fc.nat(), (weights, pick) => {
       const loads = loadsWithWeights(...weights);
       const gone = loads[pick % loads.length];
@@ -58,9 +58,9 @@ test("agents pick the same endpoint even when two ids have the same hash", () =>
   expect(owners(loads.toReversed())).toEqual(owners(loads));
 });
 
-test("rendezvous hashing depends only on the current endpoints, not on earlier ones", () => {
+test("rendezvous hashing depends only on the current endpoints, not on earlier ones", async () => {
   const all = loadsWithWeights(...Array.from({ length: 20 }, (_, i) => 10 * (1 + (i % 7))));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.uniqueArray(fc.nat(19), { minLength: 1 }), { minLength: 2 }),
       (sets) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { WeightedLottery } from "./weighted-lottery.ts";
@@ -20,8 +20,8 @@ test("the lottery draws each index in proportion to its weight", () => {
   }
 });
 
-test("the lottery's second draw always differs from the first, even if one weight dominates", () => {
-  fc.assert(
+test("the lottery's second draw always differs from the first, even if one weight dominates", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.constantFrom(1, 100, 10_000), { minLength: 2, maxLength: 20 }),
       fc.integer(),

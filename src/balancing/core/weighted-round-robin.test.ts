@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { loadsWithWeights } from "../../../test/support/proxy/loads.ts";
@@ -9,8 +9,8 @@ function pickIds(policy: WeightedRoundRobin, count: number, seed: number): strin
   return Array.from({ length: count }, () => policy.pick(0, random)?.endpoint.id ?? "none");
 }
 
-test("weighted round robin picks each endpoint as often as its weight in any run of picks as long as the total weight", () => {
-  fc.assert(
+test("weighted round robin picks each endpoint as often as its weight in any run of picks as long as the total weight", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1, maxLength: 8 }),
       fc.nat(200),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   aDelta,
@@ -103,8 +103,8 @@ const send = fc.record({
   chunkSize: fc.integer({ min: 1, max: 3 }),
 });
 
-test("a settled update always makes the agent's endpoint set equal to the server's", () => {
-  fc.assert(
+test("a settled update always makes the agent's endpoint set equal to the server's", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof({ weight: 3, arbitrary: change }, send)), (steps) => {
       const source = new Source();
       const set = new EndpointSet();
@@ -128,8 +128,8 @@ test("a settled update always makes the agent's endpoint set equal to the server
   );
 });
 
-test("unsettled updates remove an endpoint only through an explicit removal", () => {
-  fc.assert(
+test("unsettled updates remove an endpoint only through an explicit removal", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.subarray(["a", "b", "c", "d"]), fc.boolean())), (rounds) => {
       const set = endpointSetOf(ENDPOINT_A, ENDPOINT_B, ENDPOINT_C);
       const expected = new Set(["a", "b", "c"]);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   aControlPlane,
@@ -9,7 +9,7 @@ import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../../test/support/registry/builders.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 
-test("after any sequence of events, a watcher that catches up has the server's endpoint set", () => {
+test("after any sequence of events, a watcher that catches up has the server's endpoint set", async () => {
   const step = fc.oneof(
     fc.record({
       do: fc.constant("register"),
@@ -19,7 +19,7 @@ test("after any sequence of events, a watcher that catches up has the server's e
     fc.record({ do: fc.constant("leave"), id: fc.integer({ min: 0, max: 5 }) }),
     fc.record({ do: fc.constantFrom("block", "unblock", "ack", "wait") }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const clock = new FakeClock();
       const plane = aControlPlane(clock);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { WatchResponse } from "../../gen/weir/v1/discovery.ts";
 import type { Endpoint, EndpointRemoval } from "../../shared/core/endpoint.ts";
@@ -91,16 +91,16 @@ function decode(bytes: Uint8Array) {
   return message.value;
 }
 
-test("an encoded update decodes to itself", () => {
-  fc.assert(
+test("an encoded update decodes to itself", async () => {
+  await fc.assert(
     fc.property(update, (sent) => {
       expect(updateFromWire(decode(encodeUpdate(sent)))).toEqual(sent);
     }),
   );
 });
 
-test("encodeUpdate produces the same bytes as the generated encoder", () => {
-  fc.assert(
+test("encodeUpdate produces the same bytes as the generated encoder", async () => {
+  await fc.assert(
     fc.property(update, (sent) => {
       const bytes = encodeUpdate(sent);
       const head = { ...decode(bytes), upserts: [], removals: [] };
@@ -118,16 +118,16 @@ test("encodeUpdate produces the same bytes as the generated encoder", () => {
   );
 });
 
-test("an endpoint is encoded once, however many updates carry it", () => {
-  const [one] = fc.sample(endpoint, 1);
+test("an endpoint is encoded once, however many updates carry it", async () => {
+  const [one] = await fc.sample(endpoint, { numRuns: 1 });
   if (one === undefined) throw new Error("expected a sample");
   expect(encodeEndpoint(one)).toBe(encodeEndpoint(one));
   expect(encodeEndpoint({ ...one })).not.toBe(encodeEndpoint(one));
   expect(encodeEndpoint({ ...one })).toEqual(encodeEndpoint(one));
 });
 
-test("decoding rejects an update of an unknown type, but treats an unknown endpoint state as unhealthy", () => {
-  const [sent] = fc.sample(endpointsUpdate, 1);
+test("decoding rejects an update of an unknown type, but treats an unknown endpoint state as unhealthy", async () => {
+  const [sent] = await fc.sample(endpointsUpdate, { numRuns: 1 });
   if (sent === undefined) throw new Error("expected a sample");
   const message = decode(encodeUpdate(sent));
   const future = -1 as const;
@@ -138,7 +138,7 @@ test("decoding rejects an update of an unknown type, but treats an unknown endpo
     /type -1; is the peer a newer Weir/,
   );
   expect(() => updateFromWire({ ...message, version: 2n ** 60n })).toThrow(/version/);
-  const [one] = fc.sample(endpoint, 1);
+  const [one] = await fc.sample(endpoint, { numRuns: 1 });
   if (one === undefined) throw new Error("expected a sample");
   expect(endpointFromWire({ ...endpointToWire(one), state: future }).state).toBe("unhealthy");
 });

@@ -7,13 +7,7 @@ const PACE_MS = 60_000;
 
 /** How the reception of a body has ended. An `Error` is a failure of the disk. */
 export type Reception =
-  | "complete"
-  | "client-gone"
-  | "invalid"
-  | "too-large"
-  | "no-room"
-  | "too-slow"
-  | Error;
+  "complete" | "client-gone" | "invalid" | "too-large" | "no-room" | "too-slow" | Error;
 
 /** The side of an exchange that receives its body into a `BodyBuffer`, and sends it from there. */
 export interface BufferedExchange {

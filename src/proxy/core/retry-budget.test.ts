@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { RetryBudget } from "./retry-budget.ts";
 
@@ -43,11 +43,11 @@ describe("retry budget", () => {
     expect(withdrawAll(budget, 9e9)).toBe(100);
   });
 
-  test("retries never exceed 20 % of the requests plus the minimum per second", () => {
+  test("retries never exceed 20 % of the requests plus the minimum per second", async () => {
     const steps = fc.array(fc.record({ afterMs: fc.nat(3_000), requests: fc.nat(50) }), {
       maxLength: 40,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (script) => {
         const budget = new RetryBudget({ percent: 20, minPerSecond: 1, ttlMs: 10_000 });
         let nowMs = 0;

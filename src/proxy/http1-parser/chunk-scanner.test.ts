@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ChunkScanner } from "./chunk-scanner.ts";
 
@@ -31,9 +31,9 @@ test("a chunked body ends after its last chunk and its trailers", () => {
   });
 });
 
-test("a chunked body is parsed identically however it is split", () => {
+test("a chunked body is parsed identically however it is split", async () => {
   const chunks = fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(chunks, fc.array(fc.nat()), (parts, cuts) => {
       const framed = parts.map((part) => [
         bytesOf(`${part.length.toString(16)}\r\n`),

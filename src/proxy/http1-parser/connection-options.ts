@@ -65,7 +65,7 @@ export function applyHeaderLineChanges(
 ): string {
   let kept = "";
   let runStart = 0;
-  for (let at = 0; removed.size > 0 && at < lines.length; ) {
+  for (let at = 0; removed.size > 0 && at < lines.length;) {
     const end = lines.indexOf("\n", at) + 1 || lines.length;
     const colon = lines.indexOf(":", at);
     for (const name of removed) {

@@ -56,7 +56,7 @@ export function readHeadText(bytes: Buffer, start: number): string | HeadParseEr
 /** Costs less than a call to `indexOf`, because it skips four bytes wherever it sees text. @returns -1 without a match */
 function findTerminator(bytes: Buffer, start: number): number {
   const { length } = bytes;
-  for (let at = start + 3; at < length; ) {
+  for (let at = start + 3; at < length;) {
     const byte = bytes[at] as number;
     if (byte > 13) at += 4;
     else if (byte === 10 && bytes[at - 1] === 13 && bytes[at - 2] === 10 && bytes[at - 3] === 13)

@@ -36,7 +36,7 @@ export class ByteQueue {
 
   /** Appends a copy of a range of `bytes`. */
   add(bytes: Buffer, from: number, to: number): void {
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const block = this.#blockWithRoom(to - at);
       const size = bytes.copy(block.bytes, block.to, at, to);
       block.to += size;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeHuffman, huffmanHasControlChars } from "./huffman.ts";
 
@@ -52,9 +52,9 @@ test.each([
   },
 );
 
-test("the Huffman validator agrees with the decoder, also on long code words", () => {
+test("the Huffman validator agrees with the decoder, also on long code words", async () => {
   const byte = fc.oneof(fc.nat(255), fc.constantFrom(0xff, 0xff, 0xff, 0xfe, 0xfb, 0xf7));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(byte, { maxLength: 8 }), (numbers) => {
       const bytes = Buffer.from(numbers);
       const text = decodeHuffman(bytes, 0, bytes.length);

@@ -1,8 +1,8 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { StreamTable } from "./stream-table.ts";
 
-test("StreamTable behaves like a Map, even when ids share a slot", () => {
+test("StreamTable behaves like a Map, even when ids share a slot", async () => {
   const steps = fc.array(fc.tuple(fc.constantFrom(1, 1, 64, 128, 0, 0), fc.nat()), {
     size: "large",
   });
@@ -16,5 +16,5 @@ test("StreamTable behaves like a Map, even when ids share a slot", () => {
     expect([table.size, ...table.values()]).toEqual([map.size, ...map.values()]);
     expect(ids.map((id) => table.get(id))).toEqual(ids.map((id) => map.get(id)));
   });
-  fc.assert(property, { seed: 1, numRuns: 50 });
+  await fc.assert(property, { seed: 1, numRuns: 50 });
 });

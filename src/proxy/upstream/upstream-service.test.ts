@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { endpointNamed } from "../../../test/support/proxy/loads.ts";
@@ -36,9 +36,9 @@ const a = endpointNamed("a");
 const b = endpointNamed("b");
 
 describe("endpoint load state across updates", () => {
-  test("an endpoint update keeps the load statistics of exactly the endpoints that remain", () => {
+  test("an endpoint update keeps the load statistics of exactly the endpoints that remain", async () => {
     const lists = fc.array(fc.shuffledSubarray([..."abcdef"].map((id) => endpointNamed(id))));
-    fc.assert(
+    await fc.assert(
       fc.property(lists, (updates) => {
         const service = serviceWith([]);
         for (const endpoints of updates) {
@@ -94,7 +94,7 @@ describe("endpoint load state across updates", () => {
     expect(service.inFlightOf("a", a.registrationId)).toBe(0);
   });
 
-  test("each attempt is counted exactly once, even if the endpoints change meanwhile", () => {
+  test("each attempt is counted exactly once, even if the endpoints change meanwhile", async () => {
     const subsets = fc.uniqueArray(fc.nat(4), { maxLength: 5 });
     const steps = fc.array(
       fc.oneof(
@@ -104,7 +104,7 @@ describe("endpoint load state across updates", () => {
       ),
       { maxLength: 60 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(steps, fc.constantFrom(...POLICY_NAMES), (script, policy) => {
         const service = serviceWith([a, b], policy);
         const open: EndpointLoad[] = [];
@@ -189,8 +189,8 @@ describe("idle notifications", () => {
 describe("endpoint selection for retries", () => {
   test.each(POLICY_NAMES)(
     "with the policy %s, a retry never repeats an endpoint while another is untried",
-    (policy) => {
-      fc.assert(
+    async (policy) => {
+      await fc.assert(
         fc.property(fc.integer({ min: 1, max: 8 }), fc.integer(), (count, seed) => {
           const ids = Array.from({ length: count }, (_, i) => `e${i}`);
           const service = serviceWith(

@@ -51,8 +51,7 @@ export type RegisterRefusal =
   | { readonly kind: "limit"; readonly subject: string; readonly message: string };
 
 export type RegisterResult =
-  | { readonly kind: "registered"; readonly record: InstanceRecord }
-  | RegisterRefusal;
+  { readonly kind: "registered"; readonly record: InstanceRecord } | RegisterRefusal;
 
 export interface RegistrationCandidate {
   readonly key: ServiceKey;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { aProcessState } from "../../../test/support/registry/registry.ts";
 import type { RegistrationId } from "../../shared/core/names.ts";
@@ -48,8 +48,8 @@ const aState = fc
   });
 
 describe("merging states", () => {
-  test("merging instance states is associative, commutative and idempotent, with the empty state as identity [full]", () => {
-    fc.assert(
+  test("merging instance states is associative, commutative and idempotent, with the empty state as identity [full]", async () => {
+    await fc.assert(
       fc.property(aState, aState, aState, (a, b, c) => {
         expect(joinStates(a, joinStates(b, c))).toEqual(joinStates(joinStates(a, b), c));
         expect(joinStates(a, b)).toEqual(joinStates(b, a));
@@ -61,8 +61,8 @@ describe("merging states", () => {
     );
   });
 
-  test("merging returns the same object if and only if the other state adds nothing [full]", () => {
-    fc.assert(
+  test("merging returns the same object if and only if the other state adds nothing [full]", async () => {
+    await fc.assert(
       fc.property(aState, aState, (a, b) => {
         const joined = joinStates(a, b);
         expect(joined === a).toBe(isDeepStrictEqual(joined, a));

@@ -5,12 +5,7 @@
  * requests are pending.
  */
 export type BusRequestFailure =
-  | "no-responders"
-  | "timeout"
-  | "disconnected"
-  | "too-large"
-  | "denied"
-  | "overload";
+  "no-responders" | "timeout" | "disconnected" | "too-large" | "denied" | "overload";
 
 export class BusRequestError extends Error {
   override readonly name = "BusRequestError";

@@ -76,9 +76,7 @@ export interface MemberFlags {
 
 /** The data that a pull requests. `changes`: all changes after a sequence number. */
 export type PullSelection =
-  | { readonly kind: "changes"; readonly afterSeq: number }
-  | DifferencesSelection
-  | MissingSelection;
+  { readonly kind: "changes"; readonly afterSeq: number } | DifferencesSelection | MissingSelection;
 
 /** The first step of a comparison, which finds the buckets whose checksums differ from `sums`. */
 export interface DifferencesSelection {

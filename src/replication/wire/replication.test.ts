@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { aLeaseKey } from "../../../test/support/registry/builders.ts";
 import { aProcessState } from "../../../test/support/registry/registry.ts";
@@ -218,9 +218,9 @@ describe("invalid replication messages", () => {
   });
 });
 
-test("decodeReplication never throws on random bytes or corrupt messages", () => {
+test("decodeReplication never throws on random bytes or corrupt messages", async () => {
   const samples = messages.map(([, message]) => wire.encode(message));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 300 }),
       fc.nat(),
@@ -239,7 +239,7 @@ test("decodeReplication never throws on random bytes or corrupt messages", () =>
   );
 });
 
-test("an encoded message never exceeds its estimated size", () => {
+test("an encoded message never exceeds its estimated size", async () => {
   const text = fc.string({ unit: "grapheme", maxLength: 40 });
   const entry = fc
     .record({
@@ -267,7 +267,7 @@ test("an encoded message never exceeds its estimated size", () => {
       const more = { firstHlc: hlc, decision, adoption: hlc, revision: hlc, end };
       return anEntry(aProcessState(instance, more), finalEnd);
     });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry, { maxLength: 20 }), (entries) => {
       const bound = entries.reduce((sum, each) => sum + entryBytesAtMost(each), 0);
       expect(wire.encode(aBatch(entries)).length).toBeLessThanOrEqual(bound + 512);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { newFastRandom } from "../../shared/core/fast-random.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
@@ -106,7 +106,7 @@ describe("rule precedence does not depend on the order of the rules", () => {
   });
 });
 
-test("the rule index finds the same rule as a linear scan of all matches [full]", () => {
+test("the rule index finds the same rule as a linear scan of all matches [full]", async () => {
   const word = fc.constantFrom("a", "b", "c");
   const path = fc.array(word, { maxLength: 2 }).map((parts) => `/${parts.join("/")}`);
   const headers = fc.dictionary(word, fc.oneof(word, fc.record({ present: fc.boolean() })), {
@@ -117,7 +117,7 @@ test("the rule index finds the same rule as a linear scan of all matches [full]"
   const match = fc.record({ host, path: kinds, headers }, { requiredKeys: ["headers"] });
   const request = fc.record({
     host: fc.constantFrom("a.x", "b.a.x", "y"),
-    headers: fc.dictionary(word, word),
+    headers: fc.dictionary<string, string>(word, word),
   });
   const property = fc.property(
     fc.array(match, { minLength: 30, maxLength: 60 }),
@@ -139,7 +139,7 @@ test("the rule index finds the same rule as a linear scan of all matches [full]"
       expect(ask(rules, target, asked).rule).toBe(first?.target ?? rules.fallback);
     },
   );
-  fc.assert(property, { seed: 1, numRuns: 200 });
+  await fc.assert(property, { seed: 1, numRuns: 200 });
 });
 
 test("finding one of 1,000 header rules reads the request's header only twice", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ALWAYS_MAX_DELAY, Backoff } from "./backoff.ts";
 
@@ -19,8 +19,8 @@ test.each([
   expect(waitAfter(attempt, () => 0.5)).toBe(boundMs / 2);
 });
 
-test("the backoff delay is never negative, infinite or above the cap", () => {
-  fc.assert(
+test("the backoff delay is never negative, infinite or above the cap", async () => {
+  await fc.assert(
     fc.property(fc.nat(10_000), fc.double({ min: 0, max: 0.999, noNaN: true }), (attempt, draw) => {
       const waitMs = waitAfter(attempt, () => draw, { baseMs: 50, capMs: 2_000 });
       expect(waitMs >= 0 && waitMs <= 2_000).toBe(true);

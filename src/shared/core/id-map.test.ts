@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { IdMap } from "./id-map.ts";
 
@@ -7,14 +7,14 @@ interface Entry {
   readonly version: number;
 }
 
-test("IdMap behaves like a Map under random insertions and deletions", () => {
+test("IdMap behaves like a Map under random insertions and deletions", async () => {
   const change = fc.record({
     kind: fc.constantFrom("set", "set", "delete", "get"),
     // Few enough ids that they repeat, but enough to make the table grow.
     id: fc.nat(200).map((n) => `instance-${n}`),
     version: fc.nat(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 600 }), (changes) => {
       const map = new Map<string, Entry>();
       const ids = new IdMap<Entry>();

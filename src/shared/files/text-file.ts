@@ -13,7 +13,7 @@ export function readTextFile(path: string | 0, maxMib = 1): string {
   const file = path === 0 ? 0 : openSync(path, "r");
   try {
     const pieces: Buffer[] = [];
-    for (let size = 0; size <= maxMib * 2 ** 20; ) {
+    for (let size = 0; size <= maxMib * 2 ** 20;) {
       const piece = Buffer.allocUnsafe(PIECE_BYTES);
       const length = readWaiting(file, piece);
       if (length === 0) return decodeTextFile(Buffer.concat(pieces));

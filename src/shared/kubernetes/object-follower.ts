@@ -74,7 +74,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
     const { clock, connection } = this.#deps;
     let retryAfterMs = 0;
     try {
-      for (let isUseful = true; isUseful; ) {
+      for (let isUseful = true; isUseful;) {
         this.#version ??= await this.#list();
         const [version, startMs] = [this.#version, clock.nowMs()];
         await this.#watch();

@@ -69,12 +69,7 @@ export type BusStateChange =
  * side cannot keep up. `protocol`: the server is not NATS, or is too old.
  */
 export type BusProblemKind =
-  | "unreachable"
-  | "tls"
-  | "auth"
-  | "permission"
-  | "overload"
-  | "protocol";
+  "unreachable" | "tls" | "auth" | "permission" | "overload" | "protocol";
 
 /** A problem with the NATS connection. It never contains a secret. */
 export interface BusProblem {

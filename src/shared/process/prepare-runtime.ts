@@ -16,5 +16,5 @@ export async function prepareRuntime(command: string): Promise<string | undefine
   if (isTestedNode()) return undefined;
   const missing = (await import("./private-interfaces.ts")).missingPrivateInterfaces();
   if (missing.length === 0) return undefined;
-  return `Node ${process.versions.node} lacks ${missing.join(", ")}, which Weir needs; run Weir with Node 24`;
+  return `Node ${process.versions.node} lacks ${missing.join(", ")}, which Weir needs; run Weir with Node 26`;
 }

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { durationToMs, msToDuration } from "./duration.ts";
 
@@ -20,7 +20,7 @@ test("an unset duration converts to undefined", () => {
   expect(durationToMs(undefined)).toBeUndefined();
 });
 
-test("whole milliseconds round-trip through a protobuf Duration", () => {
+test("whole milliseconds round-trip through a protobuf Duration", async () => {
   const anyMs = fc.integer({ min: -1_000_000_000_000, max: 1_000_000_000_000 });
-  fc.assert(fc.property(anyMs, (ms) => durationToMs(msToDuration(ms)) === ms));
+  await fc.assert(fc.property(anyMs, (ms) => durationToMs(msToDuration(ms)) === ms));
 });

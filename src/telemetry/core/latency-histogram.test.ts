@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { AttemptCounter } from "./attempt-counter.ts";
 import { LATENCY_BOUNDS_MS, percentilesOf, toWholeBuckets } from "./latency-histogram.ts";
 import { InboundCounter } from "./served-counter.ts";
 
-test("the histogram counts a latency in the first bucket whose upper bound is at least that latency", () => {
-  fc.assert(
+test("the histogram counts a latency in the first bucket whose upper bound is at least that latency", async () => {
+  await fc.assert(
     fc.property(fc.double({ min: 0, max: 200_000, noNaN: true }), (latencyMs) => {
       const histogram = new AttemptCounter();
       histogram.end("success", latencyMs);
@@ -20,9 +20,9 @@ test("the histogram counts a latency in the first bucket whose upper bound is at
   );
 });
 
-test("quantiles are accurate to 10 %, even after histograms are merged", () => {
+test("quantiles are accurate to 10 %, even after histograms are merged", async () => {
   const latencies = fc.array(fc.double({ min: 0.25, max: 46_000, noNaN: true }), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(latencies, fc.constantFrom(50, 95, 99), (all, percent) => {
       const sum = new AttemptCounter();
       for (const ms of all) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { equalLatencies } from "../../../test/support/telemetry/traffic-reports.ts";
 import type { AttemptCounts } from "./attempt-counter.ts";
@@ -28,9 +28,9 @@ test("a traffic series omits the current time step until that step is complete",
   });
 });
 
-test("a traffic series reports each request in the second in which it was recorded", () => {
+test("a traffic series reports each request in the second in which it was recorded", async () => {
   const gaps = fc.array(fc.integer({ min: 0, max: 4_000 }), { maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(gaps, (times) => {
       const series = new TrafficSeries(1_000, 8);
       const added = new Map<number, number>();

@@ -34,7 +34,7 @@ export async function readReplicaTable({
   registry,
 }: Pick<Replica, "registry">): Promise<ReplicaTable> {
   const services: string[] = [];
-  for (let pageToken = ""; ; ) {
+  for (let pageToken = ""; ;) {
     const request = { namespace: "default", pageSize: PAGE_SIZE, pageToken };
     const page = await promisifyUnaryCall<ListServicesResponse>((callback) =>
       registry.listServices(request, new Metadata(), deadlineOptions(), callback),
@@ -58,7 +58,7 @@ async function readService(
   service: string,
   table: Map<string, InstanceRow>,
 ): Promise<void> {
-  for (let pageToken = ""; ; ) {
+  for (let pageToken = ""; ;) {
     const request = { service, namespace: "default", metadata: new Map(), pageSize: PAGE_SIZE };
     const page = await promisifyUnaryCall<ListInstancesResponse>((callback) =>
       registry.listInstances(

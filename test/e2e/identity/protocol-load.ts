@@ -180,10 +180,10 @@ export class ProtocolLoad {
 
   async #run(name: string, protocol: Protocol, at: CallerPorts, pauseMs: number): Promise<void> {
     const lifeMs = protocol === "tcp" || protocol === "websocket" ? TUNNEL_LIFE_MS : Infinity;
-    for (let count = 0; !this.#isStopped; ) {
+    for (let count = 0; !this.#isStopped;) {
       const caller = CALLERS[protocol](at);
       const untilMs = performance.now() + lifeMs;
-      for (let isWell = true; isWell && !this.#isStopped && performance.now() < untilMs; ) {
+      for (let isWell = true; isWell && !this.#isStopped && performance.now() < untilMs;) {
         isWell = await this.#say(caller, protocol, `${name}-${++count}`);
         await sleep(pauseMs);
       }

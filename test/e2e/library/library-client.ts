@@ -41,7 +41,7 @@ async function obey(command: ClientCommand): Promise<ClientAnswer | undefined> {
 process.on("message", (command: ClientCommand) => {
   obey(command).then(
     (answer) =>
-      answer && process.send?.(answer, () => answer.is === "report" && process.disconnect()),
+      answer && process.send?.(answer, () => answer.is === "report" && process.disconnect?.()),
     (error: unknown) => {
       process.stderr.write(`${String(error)}\n`);
       process.exit(1);

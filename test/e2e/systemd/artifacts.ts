@@ -22,7 +22,7 @@ import { checkOutCommit } from "../upgrade/upgrade-release.ts";
 
 const OLD_COMMIT = "05138394";
 const CACHE = repositoryFile("node_modules/.cache/weir-systemd");
-const INCLUDED = "systemd,systemd-sysv,dbus,sudo,curl,iproute2,procps,busybox";
+const INCLUDED = "systemd,systemd-sysv,dbus,sudo,curl,iproute2,procps,busybox,libatomic1";
 
 const run = promisify(execFile);
 

@@ -60,7 +60,7 @@ async function leftOpen(): Promise<string[]> {
 }
 
 const report = { interrupted: 0, refused: 0, left: [] as string[] };
-for (let hasStarted = false; !hasStarted && report.left.length === 0; ) {
+for (let hasStarted = false; !hasStarted && report.left.length === 0;) {
   const stop = new AbortController();
   const { signal } = stop;
   let steps = 0;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { z } from "zod";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
@@ -99,7 +99,7 @@ const MISTAKES: Readonly<Record<string, (edit: Edit) => void>> = {
 
 test.each(VALID_DOCUMENTS)(
   "the message about one mistake in $name names the place and what is expected",
-  (document) => {
+  async (document) => {
     const original = document.content;
     expect(messagesOf(document, original)).toBe("");
     const mistakes = fc.constantFrom(...Object.keys(MISTAKES));
@@ -125,7 +125,7 @@ test.each(VALID_DOCUMENTS)(
         });
       },
     );
-    fc.assert(property, SEEDED);
+    await fc.assert(property, SEEDED);
   },
 );
 

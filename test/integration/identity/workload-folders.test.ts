@@ -90,7 +90,7 @@ async function aServer(id: string) {
   const errors: string[] = [];
   const options = { cert, key, ca: authority.trust.roots, requestCert: true };
   const server = createServer(options, (socket: TLSSocket) => {
-    socket.on("error", ({ code }) => errors.push(code));
+    socket.on("error", ({ code }: NodeJS.ErrnoException) => errors.push(String(code)));
     socket.write(`${id} sees ${socket.getPeerCertificate().subjectaltname}`);
     socket.resume();
   });

@@ -26,7 +26,7 @@ const OLD_NODE =
 /** Pinned, so that an upstream release cannot break the build. */
 const OTHER_PACKAGES = [
   "esbuild@0.28.2",
-  "rolldown@1.2.19",
+  "rolldown@1.6.0",
   "axios@1.23.0",
   "got@16.3.2",
   "jest@30.5.2",

@@ -1,6 +1,10 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
+import {
+  connect as connectHttp2,
+  createServer as createHttp2Server,
+  type ServerHttp2Stream,
+} from "node:http2";
 import {
   type AddressInfo,
   connect,
@@ -353,8 +357,9 @@ test.each([
     const upgrade = "connection: upgrade\r\nupgrade: websocket\r\n\r\n";
     const port = await serve(
       protocol === "http2"
-        ? createHttp2Server({ settings: { enableConnectProtocol: true } }).on("stream", (stream) =>
-            stream.on("error", ignore).respond(),
+        ? createHttp2Server({ settings: { enableConnectProtocol: true } }).on(
+            "stream",
+            (stream: ServerHttp2Stream) => stream.on("error", ignore).respond(),
           )
         : createTcpServer((one) =>
             one

@@ -133,7 +133,7 @@ describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", ()
     const { replica } = await stage(LIMITS["an account"]());
     const store = await replica({ historyBytes: 0 });
     for (let n = 0; n < 60; n++) await store.write({ ...change(n % 30), spec: `{"a":${n}}` });
-    for (let n = 0; await store.write(change(n, 0)).catch(() => undefined); ) n++;
+    for (let n = 0; await store.write(change(n, 0)).catch(() => undefined);) n++;
     expect((await replica()).history.digest()).toBe(store.history.digest());
   });
 

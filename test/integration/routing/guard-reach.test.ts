@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { PROPERTY_SEED } from "../../support/harness/property-seed.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -124,10 +124,10 @@ test("no request reaches a guarded path without its guard, and all other request
   const arrivals = (): string[] =>
     atApp().map(({ path, headers }) => `${headers["x-case"]} at ${path} as ${headers["x-user"]}`);
   const cases = fc.tuple(arbitraryLayout, fc.constantFrom(...Object.entries(clients)));
-  const samples = fc.sample<[Layout, [string, Send]]>(cases, {
+  const samples = await fc.sample<[Layout, [string, Send]]>(cases, {
     seed: PROPERTY_SEED,
     numRuns: 30,
-    unbiased: true,
+    plugins: [fc.unbiased()],
     examples: [[OWN_REWRITE, ["gateway", clients["gateway"] as Send]]],
   });
   for (const [i, [layout, [client, send]]] of samples.entries()) {

@@ -39,7 +39,7 @@ export function drawArrivals(scenario: Scenario): Arrival[] {
   const errorShare = oneOf(errors, [0.02, 0.1, 0.3]);
   const readsNeedDependency = errors() < 0.6;
   const arrivals: Arrival[] = [];
-  for (let atMs = pace() * gapMs; atMs < endMs; ) {
+  for (let atMs = pace() * gapMs; atMs < endMs;) {
     const usual = drawUsual(scenario, randomOf("requests"), atMs);
     const fails =
       (condition === "background-errors" && errors() < errorShare) ||

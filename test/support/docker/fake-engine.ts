@@ -8,14 +8,7 @@ import { text } from "node:stream/consumers";
 export const RECORDING_TEXT = readFileSync(new URL("recording.json", import.meta.url), "utf8");
 
 export type RecordedStep =
-  | "create"
-  | "start"
-  | "healthy"
-  | "announceStop"
-  | "unhealthy"
-  | "pause"
-  | "exit"
-  | "remove";
+  "create" | "start" | "healthy" | "announceStop" | "unhealthy" | "pause" | "exit" | "remove";
 
 export interface FakeContainer {
   readonly id: string;

@@ -10,7 +10,7 @@ import { type HttpResponse, sendHttpRequest } from "../../../src/shared/http/htt
 import { waitUntil } from "../harness/wait-until.ts";
 
 const NAME = "weir-recorded";
-const IMAGE = process.env["NODE_IMAGE"] ?? "node:24-alpine";
+const IMAGE = process.env["NODE_IMAGE"] ?? "node:26-alpine";
 
 /** The fields that describe the recording machine. */
 const OMITTED = /^(.+Paths?|GraphDriver|SandboxKey|Env)$/;

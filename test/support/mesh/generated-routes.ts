@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decideRoute, type RoutingDecision } from "../../../src/routing/core/decide.ts";
 import type { LocationSpec, MatchSpec, RouteSpec } from "../../../src/routing/core/route-spec.ts";
 import type { ServiceRules } from "../../../src/routing/core/service-rules.ts";

@@ -1,4 +1,4 @@
-/** Runs test files with the oldest and the newest versions of Node and undici that `package.json` allows. */
+/** Runs test files with the older versions of Node and undici that `package.json` allows in applications. */
 import { execFile } from "node:child_process";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,10 +21,10 @@ interface Runtime {
   readonly undici: string;
 }
 
-/** The newest versions are pinned and raised manually, so that an upstream release cannot break the build. */
+/** The rest of the suite runs the newest versions. These are pinned, so that an upstream release cannot break the build. */
 export const RUNTIMES: readonly Runtime[] = [
   { age: "oldest", node: lowest(engines.node), undici: lowest(dependencies.undici) },
-  { age: "newest", node: "26.15.1", undici: dependencies.undici.split(" - ")[1] },
+  { age: "previous", node: "24.24.0", undici: dependencies.undici.split(" - ")[1] },
 ];
 
 /** The most direct tests of the code that uses V8 flags, or private interfaces of Node, undici and grpc-js. */

@@ -32,7 +32,7 @@ export class SmallDisk {
   /** Uses up all free space. */
   fill(): void {
     for (let size = 4_096; size > 0; size = Math.floor(size / 2)) {
-      for (let isRoom = true; isRoom; ) {
+      for (let isRoom = true; isRoom;) {
         try {
           writeFileSync(this.#filler, Buffer.alloc(size), { flag: "a" });
         } catch {

@@ -1,4 +1,9 @@
-import { connect, createServer, type OutgoingHttpHeaders } from "node:http2";
+import {
+  connect,
+  createServer,
+  type OutgoingHttpHeaders,
+  type ServerHttp2Stream,
+} from "node:http2";
 import {
   type AddressInfo,
   connect as connectSocket,
@@ -31,7 +36,7 @@ export function encodeFrame({ type, flags, id, payload }: Http2Frame): Buffer {
 /** Parses all complete frames in a buffer that has no connection preface. */
 export function parseFrames(bytes: Buffer): Http2Frame[] {
   const frames: Http2Frame[] = [];
-  for (let at = 0; at + FRAME_HEAD_BYTES <= bytes.length; ) {
+  for (let at = 0; at + FRAME_HEAD_BYTES <= bytes.length;) {
     const end = at + FRAME_HEAD_BYTES + bytes.readUIntBE(at, 3);
     if (end > bytes.length) break;
     const payload = Buffer.from(bytes.subarray(at + FRAME_HEAD_BYTES, end));
@@ -83,7 +88,7 @@ export async function recordResponseFrames(
   trailers: OutgoingHttpHeaders = {},
 ): Promise<Http2Frame[]> {
   const server = createServer();
-  server.on("stream", (stream) => {
+  server.on("stream", (stream: ServerHttp2Stream) => {
     stream.respond(headers, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers(trailers));
     stream.end(body);

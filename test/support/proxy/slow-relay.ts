@@ -42,7 +42,7 @@ function pass(from: Socket, to: Socket, sockets: Set<Socket>): void {
   from.once("error", end).once("close", end);
   const read = async (): Promise<void> => {
     for await (const chunk of from as AsyncIterable<Buffer>) {
-      for (let at = 0; at < chunk.length && to.writable; ) {
+      for (let at = 0; at < chunk.length && to.writable;) {
         const next =
           at < SINGLE_BYTES.first ? at + 1 : Math.max(at + 1, chunk.length - SINGLE_BYTES.last);
         to.write(chunk.subarray(at, next));

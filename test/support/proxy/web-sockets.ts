@@ -1,5 +1,5 @@
 import { createServer as createHttp1Server, type IncomingMessage } from "node:http";
-import { createServer as createHttp2Server } from "node:http2";
+import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { onTestFinished } from "vitest";
@@ -19,7 +19,7 @@ export async function startWebSocketServer(upgrades: WebSocketSupport): Promise<
   echoing.on("connection", (socket) => socket.on("message", (data) => socket.send(data)));
   const http2 = createHttp2Server({ settings: { enableConnectProtocol: upgrades === "streams" } });
   http2.on("sessionError", () => {});
-  http2.on("stream", (stream, headers) => {
+  http2.on("stream", (stream: ServerHttp2Stream, headers) => {
     stream.on("error", () => {});
     const isValid = headers[":protocol"] === "websocket" && !("sec-websocket-key" in headers);
     stream.respond({ ":status": isValid ? 200 : 400 });
@@ -46,7 +46,8 @@ export async function startWebSocketServer(upgrades: WebSocketSupport): Promise<
       socket.pause().unshift(first);
       const isHttp2 = first.toString("latin1").startsWith("PRI ");
       // Wrap the socket: Node's HTTP/2 server would read its handle directly, and miss the first bytes.
-      if (isHttp2) http2.emit("connection", Duplex.from({ readable: socket, writable: socket }));
+      if (isHttp2)
+        http2.emit("connection", Duplex.from({ readable: socket, writable: socket } as never));
       else http1.emit("connection", socket.resume());
     });
   });

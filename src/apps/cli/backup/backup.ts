@@ -189,7 +189,7 @@ async function download({
   const files = new Map<string, Uint8Array>();
   for (const { name, size } of listed) {
     const content = new Uint8Array(size);
-    for (let offset = 0; offset < size; ) {
+    for (let offset = 0; offset < size;) {
       const { data } = await backups.readBackup({ backupId, name, offset }, LONG_CALL_MS);
       if (data.length === 0) throw new MeshError("PROTOCOL_VIOLATION", `${name} ended early`);
       content.set(data, offset);

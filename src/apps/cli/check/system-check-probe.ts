@@ -80,7 +80,7 @@ function knock(address: string): Promise<PortProbeResult> {
       socket.setTimeout(FIRST_BYTE_TIMEOUT_MS);
       socket.write(KNOCK);
     });
-    socket.once("data", (bytes) => settle(protocolOf(bytes)));
+    socket.once("data", (bytes: Buffer) => settle(protocolOf(bytes)));
     socket.on("end", () => {
       settle({ kind: "silent", detail: "it closes connections without an answer" });
     });

@@ -36,7 +36,7 @@ export function findProcessTree(command: number, mark: string, isRunning: boolea
   const belongs = ({ pid, session, isMarked }: ProcessInfo): boolean =>
     session === command || isMarked || (isRunning && pid === command);
   const found = new Set(all.filter(belongs).map(({ pid }) => pid));
-  for (let size = -1; size !== found.size; ) {
+  for (let size = -1; size !== found.size;) {
     size = found.size;
     for (const { pid, parent } of all) if (found.has(parent)) found.add(pid);
   }

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { aControlPlane } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -37,7 +37,7 @@ function formOf(kind: string, route: RouteSpec): RouteSpec {
   return JSON.parse(ROUTE.deliveredAs?.(JSON.stringify(route))?.[kind] ?? "");
 }
 
-test("`weir apply` warns about every rule that lets requests bypass another rule's access restrictions [full]", () => {
+test("`weir apply` warns about every rule that lets requests bypass another rule's access restrictions [full]", async () => {
   const { routes } = aControlPlane(new FakeClock()).access;
   const rule = fc.record({
     matches: arbitraryMatches,
@@ -64,11 +64,11 @@ test("`weir apply` warns about every rule that lets requests bypass another rule
       }
     }
   });
-  fc.assert(property, SEEDED);
+  await fc.assert(property, SEEDED);
   expect(bypassCount).toBeGreaterThan(50);
 });
 
-test("a Route's guard protects every request that it matches, whichever rule routes the request [full]", () => {
+test("a Route's guard protects every request that it matches, whichever rule routes the request [full]", async () => {
   const someRules = fc.array(fc.record({ matches: arbitraryMatches }), { maxLength: 4 });
   const property = fc.property(arbitraryLocations, someRules, (matches, specs) => {
     const route = { guards: [{ matches, networks }], rules: specs };
@@ -99,7 +99,7 @@ test("a Route's guard protects every request that it matches, whichever rule rou
       hasFilterFields(earliest.spec),
     ]).toEqual([false, false, false]);
   });
-  fc.assert(property, SEEDED);
+  await fc.assert(property, SEEDED);
 });
 
 test.each([

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { PROPERTY_SEED } from "../../../../test/support/harness/property-seed.ts";
 import { withinMatchBudget } from "../../../routing/core/match-budget.ts";
@@ -24,7 +24,7 @@ test.each([
   expectSameMatches(linearRegExp(`^(?:${source})$`), texts);
 });
 
-test("generated expressions match and capture as JavaScript specifies", () => {
+test("generated expressions match and capture as JavaScript specifies", async () => {
   const count = fc.constantFrom("", "*", "+", "?", "*?", "+?", "??", "{2}", "{0,2}");
   const sequence = (atom: fc.Arbitrary<string>): fc.Arbitrary<string> =>
     fc.array(fc.tuple(atom, count), { maxLength: 2 }).map((parts) => parts.flat().join(""));
@@ -37,7 +37,7 @@ test("generated expressions match and capture as JavaScript specifies", () => {
       ),
     );
   const texts = ["", "a", "b", "aa", "ab", "ba", "a/b", "abab"];
-  fc.assert(
+  await fc.assert(
     fc.property(nest(nest(sequence(leaf))), (source) =>
       expectSameMatches(new RegExp(`^${source}$`), texts),
     ),

@@ -1,12 +1,6 @@
 /** Source: RFC 1035, 4.1.1. */
 export type DnsResponseCode =
-  | "NOERROR"
-  | "FORMERR"
-  | "SERVFAIL"
-  | "NXDOMAIN"
-  | "NOTIMP"
-  | "BADVERS"
-  | "REFUSED";
+  "NOERROR" | "FORMERR" | "SERVFAIL" | "NXDOMAIN" | "NOTIMP" | "BADVERS" | "REFUSED";
 
 export type DnsRecord =
   | { readonly type: "A" | "AAAA"; readonly ip: string }

@@ -1,3 +1,4 @@
+import type { EventEmitter } from "node:events";
 import { Readable } from "node:stream";
 import {
   status as Code,
@@ -109,7 +110,7 @@ class Context implements CallContext {
   #watch(): AbortSignal {
     const controller = new AbortController();
     if (this.#call.cancelled) controller.abort();
-    else this.#call.once("cancelled", () => controller.abort());
+    else (this.#call as EventEmitter).once("cancelled", () => controller.abort());
     return controller.signal;
   }
 }
@@ -201,8 +202,7 @@ export function serverStreamHandler<Request, Response>(
 }
 
 type StreamingCall<Request, Response> =
-  | ServerDuplexStream<Request, Response>
-  | ServerWritableStream<Request, Response>;
+  ServerDuplexStream<Request, Response> | ServerWritableStream<Request, Response>;
 
 /**
  * The key under which a call stores its stream. All calls can thus share event listeners, which saves five closures per

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   ClusterSubjects,
@@ -17,9 +17,9 @@ test("a cluster's NATS subjects follow the layout weir.CLUSTER.v1.SHARD.KIND.ORI
   expect(matchesSubject(subjects.all("delta"), subjects.of("hb", "x"))).toBe(false);
 });
 
-test("any replica identifier is hashed to a valid token for a NATS subject", () => {
+test("any replica identifier is hashed to a valid token for a NATS subject", async () => {
   const texts = fc.oneof(fc.string(), fc.constantFrom("", "a.b", "*", ">", "a b", "a\r\nPUB x 0"));
-  fc.assert(fc.property(texts, (origin) => isSubject(hashToSubjectToken(origin))));
+  await fc.assert(fc.property(texts, (origin) => isSubject(hashToSubjectToken(origin))));
   expect(hashToSubjectToken("a@1")).not.toBe(hashToSubjectToken("a@2"));
   expect(hashToSubjectToken("a@1")).toBe(hashToSubjectToken("a@1"));
 });

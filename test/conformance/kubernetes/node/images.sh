@@ -14,6 +14,8 @@ for program in "$node" "$nats"; do
   cp "$program" "$root/usr/local/bin"
   for library in $(ldd "$program" | grep -o '/[^ ]*'); do cp -L --parents "$library" "$root"; done
 done
+# Without its cache, the loader finds no library outside the standard directories, such as those of a newer GCC.
+cp --parents /etc/ld.so.cache "$root"
 main=/opt/weir/dist/apps/cli/main.js
 printf '#!/bin/sh\nexec node %s "$@"\n' $main >"$root/usr/local/bin/weir"
 chmod +x "$root/usr/local/bin/weir"

@@ -5,10 +5,7 @@ import { IMPORTS, PROTOCOLS, type RegionName } from "../topology.ts";
 import type { World } from "../world.ts";
 
 export type OutageKind =
-  | "applications-killed"
-  | "agents-killed"
-  | "packets-dropped"
-  | "agents-frozen";
+  "applications-killed" | "agents-killed" | "packets-dropped" | "agents-frozen";
 
 /** A proxy may write a request to a connection whose close it has not processed yet. */
 export const CLOSE_RACE_MS = 100;

@@ -252,11 +252,7 @@ function primaryAddressOf(
 }
 
 type ComposeFields =
-  | "project"
-  | "composeService"
-  | "dependsOn"
-  | "stopsBeforeDependencies"
-  | "isOneOff";
+  "project" | "composeService" | "dependsOn" | "stopsBeforeDependencies" | "isOneOff";
 
 function readComposeLabels(given: Container["labels"]): Pick<Container, ComposeFields> {
   // Compose labels the images that it builds, and `docker run` inherits those labels. Only containers get `oneoff`.

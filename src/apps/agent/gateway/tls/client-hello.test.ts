@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { Duplex } from "node:stream";
 import { connect } from "node:tls";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseServerName } from "./client-hello.ts";
 
@@ -49,5 +49,5 @@ test("the server name parser neither throws nor stalls on a malformed ClientHell
     const name = parseServerName(bytes);
     return typeof name === "string" || name > bytes.length;
   });
-  fc.assert(property, { seed: 1, numRuns: 1_000 });
+  await fc.assert(property, { seed: 1, numRuns: 1_000 });
 });

@@ -19,7 +19,7 @@ const MAX_RECORDS = 64;
  */
 export function parseServerName(bytes: Buffer): string | number {
   const fragments: Buffer[] = [];
-  for (let at = 0; fragments.length < MAX_RECORDS && at < MAX_HELLO_BYTES; ) {
+  for (let at = 0; fragments.length < MAX_RECORDS && at < MAX_HELLO_BYTES;) {
     if (at < bytes.length && bytes[at] !== HANDSHAKE_RECORD) return "";
     const start = at + RECORD_HEAD_BYTES;
     if (bytes.length < start) return start;

@@ -60,7 +60,7 @@ export function findExclusions(context: ExclusionContext): Map<Service, Exclusio
   const { choices, included, keptNetworksOf } = context;
   const excluded = new Map<Service, Exclusion>();
   // A service that is left out calls its neighbours directly, which can leave them out too.
-  for (let known = -1; known < excluded.size; ) {
+  for (let known = -1; known < excluded.size;) {
     known = excluded.size;
     for (const [service, choice] of choices) {
       if (excluded.has(service)) continue;

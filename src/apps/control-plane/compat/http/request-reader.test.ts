@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { RequestHead } from "../../../../proxy/http1-parser/request-head.ts";
 import { MAX_BODY_BYTES, RequestReader } from "./request-reader.ts";
@@ -35,13 +35,13 @@ function aRequest(body: string, chunkBytes: number): Buffer {
   return Buffer.from(`${text}0\r\n\r\n`, "latin1");
 }
 
-test("request bodies are decoded correctly even if chunks and packets split their characters", () => {
+test("request bodies are decoded correctly even if chunks and packets split their characters", async () => {
   const requests = fc.array(fc.tuple(fc.string({ unit: "grapheme" }), fc.nat(4)));
   const law = fc.property(requests, fc.integer({ min: 1, max: 200 }), (sent, pieceBytes) => {
     const bytes = Buffer.concat(sent.map(([body, chunkBytes]) => aRequest(body, chunkBytes)));
     expect(bodiesIn(bytes, pieceBytes)).toEqual(sent.map(([body]) => body));
   });
-  fc.assert(law, { seed: 1, numRuns: 300 });
+  await fc.assert(law, { seed: 1, numRuns: 300 });
 });
 
 test.each([0, 1_000])(

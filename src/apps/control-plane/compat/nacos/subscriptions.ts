@@ -70,7 +70,7 @@ export class NacosSubscriptions {
 
   async #follow(wanted: NacosServiceQuery, signal: AbortSignal): Promise<void> {
     const { namespace, serviceName, groupName } = wanted;
-    for (let version = -1; ; ) {
+    for (let version = -1; ;) {
       const known = await this.#since(wanted, version, signal);
       if (signal.aborted) return;
       version = known.version;

@@ -23,13 +23,7 @@ type Rows<Field extends string> = Readonly<Record<Field, Row>>;
 
 /** The fields that only the registry interprets. */
 type Bookkeeping =
-  | "service"
-  | "id"
-  | "registrationId"
-  | "generation"
-  | "leaseMs"
-  | "native"
-  | "registeredBy";
+  "service" | "id" | "registrationId" | "generation" | "leaseMs" | "native" | "registeredBy";
 
 /** A registered `policy` has the rows of a Policy's `balancing`. */
 export type RegistrationField = Exclude<
@@ -38,9 +32,7 @@ export type RegistrationField = Exclude<
 >;
 
 export type PolicyField =
-  | keyof PolicySpec
-  | Exclude<keyof BalancingConfig, "policy" | "sessionDrainMs">
-  | "sessionDrain";
+  keyof PolicySpec | Exclude<keyof BalancingConfig, "policy" | "sessionDrainMs"> | "sessionDrain";
 
 const WEIGHTS: Row = { ...ALL_APPLY, dns: but("sorted-addresses") };
 

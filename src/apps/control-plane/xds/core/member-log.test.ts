@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MemberLog } from "./member-log.ts";
 import type { XdsResource } from "./resource.ts";
@@ -11,7 +11,7 @@ const member = (name: string, version: string): XdsResource => ({
   body: new Uint8Array(),
 });
 
-test("a client that applies the logged changes ends up with the current endpoints, however rarely it polls", () => {
+test("a client that applies the logged changes ends up with the current endpoints, however rarely it polls", async () => {
   const change = fc.record({
     name: fc.constantFrom("a", "b", "c", "d"),
     version: fc.option(fc.constantFrom("1", "2")),
@@ -37,7 +37,7 @@ test("a client that applies the logged changes ends up with the current endpoint
     }
     ask();
   });
-  fc.assert(law);
+  await fc.assert(law);
 });
 
 test("the member log discards old changes", () => {

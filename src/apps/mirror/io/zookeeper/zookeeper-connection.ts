@@ -72,7 +72,7 @@ export class ZookeeperConnection {
     this.#socket = dial(server);
     this.#socket.on("error", (error) => this.#end(error));
     this.#socket.on("close", () => this.#end(new Error("the server closed the connection")));
-    this.#socket.on("data", (bytes) => this.#read(bytes));
+    this.#socket.on("data", (bytes: Buffer) => this.#read(bytes));
     // The connect request: protocol version 0, last seen zxid 0, and a new session without a password.
     this.#send([
       encodeInt(0),

@@ -35,13 +35,7 @@ export function identityService(options: IdentityServerOptions): GrpcService {
 
 type MemberMethod = "getRoots" | "join" | "renewCertificates" | "getTrust" | "getPodReadiness";
 type OperatorMethod =
-  | "createToken"
-  | "deleteToken"
-  | "revoke"
-  | "listHolders"
-  | "rotate"
-  | "setMode"
-  | "getAuthority";
+  "createToken" | "deleteToken" | "revoke" | "listHolders" | "rotate" | "setMode" | "getAuthority";
 
 function memberHandlers(
   ca: () => ClusterCa,

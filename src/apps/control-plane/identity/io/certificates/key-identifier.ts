@@ -36,7 +36,7 @@ export function keyIdentifierOf({ raw }: X509Certificate): string | undefined {
 /** @throws RangeError for a truncated or indefinite length */
 function valuesIn(parent: Pick<DerValue, "content"> | undefined): DerValue[] {
   const values: DerValue[] = [];
-  for (let rest = parent?.content; rest?.length; ) {
+  for (let rest = parent?.content; rest?.length;) {
     const first = rest.readUInt8(1);
     const start = first < 0x80 ? 2 : 2 + first - 0x80;
     const end = start + (first < 0x80 ? first : rest.readUIntBE(2, start - 2));
