@@ -26,6 +26,7 @@ export class AgentCheck {
   readonly #seen = new AgentObservations();
   readonly #order = new AgentRegressionCheck();
   readonly #received = new Set<ServiceKey>();
+  readonly #lastResortSinceMs = new Map<string, number>();
 
   constructor(world: SimWorld, agent: CheckedAgent) {
     this.#world = world;
@@ -60,6 +61,11 @@ export class AgentCheck {
   /** Whether a replica has told this process the service's endpoints. Until then, the agent has only its saved state. */
   hasReceived(key: ServiceKey): boolean {
     return this.#received.has(key);
+  }
+
+  /** When an endpoint that was already draining lost its last replacement at this agent; `undefined` if it never did. */
+  lastResortSinceMs(registrationId: string): number | undefined {
+    return this.#lastResortSinceMs.get(registrationId);
   }
 
   /** Returns why the agent must not pick `endpoint`, based on the updates that it has seen. */
@@ -102,8 +108,17 @@ export class AgentCheck {
       for (const fault of this.#order.check({ ...update, ...whole, before, after }))
         this.#violate(fault);
       this.#checkLosses(key, before, update, whole);
+      this.#noteLastResorts(before, after);
     }
     this.#checkSelectable(key);
+  }
+
+  #noteLastResorts(before: readonly Endpoint[], after: readonly Endpoint[]): void {
+    if (!before.some(isEligibleForRequests) || after.some(isEligibleForRequests)) return;
+    for (const { state, registrationId } of before) {
+      if (state === "draining")
+        this.#lastResortSinceMs.set(registrationId, this.#world.timeline.nowMs);
+    }
   }
 
   #checkLosses(

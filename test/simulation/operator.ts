@@ -13,6 +13,9 @@ import type { SimulatedMesh } from "./world.ts";
 /** The allowance for an agent that connects to a replica between that replica's answer and the drain's result. */
 const JUST_BACK_MS = 2_000;
 
+/** The allowance for an agent's report that it refuses all remaining replacements, while that report is in transit. */
+const REFUSAL_IN_TRANSIT_MS = 100;
+
 /** Runs an operator's call on a replica. Ignores `MeshError`, because the target may just have disappeared. */
 export function runOperatorCall(replica: SimReplica, work: () => Promise<void>): void {
   replica.process.run(() => {
@@ -88,6 +91,7 @@ function checkSafe(world: SimulatedMesh, asked: SimReplica, lease: LeaseKey): vo
     // Also skip an agent that lost the other instances before it received their replacements.
     const isAlone = !entry.set.endpoints().some(isEligibleForRequests);
     if (isAlone && !its.includes(asked)) continue;
+    if (isAlone && hasOthers(asked, lease) && hasJustLostReplacement(world, agent, lease)) continue;
     const isPicked = upstream.candidates.some(({ endpoint }) => isOf(endpoint, lease));
     if (isPicked) {
       world.violate(`drain of ${lease.registrationId} is SAFE and ${agent.name} still picks it`);
@@ -99,6 +103,12 @@ function checkSafe(world: SimulatedMesh, asked: SimReplica, lease: LeaseKey): vo
       );
     }
   }
+}
+
+/** Whether the agent had confirmed the drain with a usable replacement, and has only just lost that replacement. */
+function hasJustLostReplacement(world: SimulatedMesh, agent: SimAgent, lease: LeaseKey): boolean {
+  const sinceMs = agent.check?.lastResortSinceMs(lease.registrationId) ?? -Infinity;
+  return world.timeline.nowMs - sinceMs < REFUSAL_IN_TRANSIT_MS;
 }
 
 /** Whether an operator's undrain overrides the drain, in `record` (the queried replica's view) or at another replica. */
