@@ -24,7 +24,7 @@ export const NACOS_CLIENTS: readonly ClientUnderTest[] = [
     run: serviceClientTest(weirAsNacos, pythonClient),
   },
   {
-    name: "nacos-client 3.3.1",
+    name: "nacos-client 3.2.1",
     isSmall: false,
     run: serviceClientTest(weirAsNacos, () => buildJavaProgram(join(SOURCES, "java"), FOLDER)),
   },

@@ -8,7 +8,7 @@
     <dependency>
       <groupId>com.alibaba.nacos</groupId>
       <artifactId>nacos-client</artifactId>
-      <version>3.3.1</version>
+      <version>3.2.1</version>
     </dependency>
   </dependencies>
 </project>
