@@ -19,6 +19,9 @@ const GO_MODULE = fileURLToPath(new URL("../grpc/programs", import.meta.url));
 /** The build cache, reused between runs. */
 const BUILDS = join(tmpdir(), `weir-application-${userInfo().uid}`);
 
+/** The programs that an unprivileged user can run. The tests' own Python may be in a private home directory. */
+const SYSTEM_PATH = "/usr/local/bin:/usr/bin:/bin";
+
 /** Pinned so that new releases cannot affect the results. */
 const PYTHON_PACKAGES = [
   ...["grpcio==1.86.1", "typing-extensions==4.16.0", "requests==2.34.2", "urllib3==2.8.1"],
@@ -34,11 +37,12 @@ export async function installApplication(folder: string): Promise<string[]> {
   if (postgres === undefined)
     throw new Error("PostgreSQL is not installed; try: apt-get install postgresql");
   const python = join(BUILDS, "python");
+  const found = await run("sh", ["-c", "command -v python3"], { env: { PATH: SYSTEM_PATH } });
   const [go, [, , classPath = ""], redis] = await Promise.all([
     buildGo(GO_MODULE, "caller", join(SOURCES, "caller.go")),
     buildJavaProgram(SOURCES, BUILDS, "Caller"),
     installCondaProgram("redis-server", "7.2.11"),
-    ensurePythonPackages(python, PYTHON_PACKAGES, "import grpc, requests"),
+    ensurePythonPackages(python, PYTHON_PACKAGES, "import grpc, requests", found.stdout.trim()),
   ]);
   await mkdir(join(folder, "bin"));
   await mkdir(join(folder, "node_modules"));
@@ -54,7 +58,7 @@ export async function installApplication(folder: string): Promise<string[]> {
     await run("cp", ["-rL", source, join(folder, name)]);
   await run("chmod", ["-R", "a+rX", folder]);
   return [
-    `PATH=${folder}/bin:${postgres}:${dirname(redis)}:/usr/local/bin:/usr/bin:/bin`,
+    `PATH=${folder}/bin:${postgres}:${dirname(redis)}:${SYSTEM_PATH}`,
     `PYTHONPATH=${folder}/python`,
     `CLASSPATH=${folder}/java:${folder}/java/*`,
   ];

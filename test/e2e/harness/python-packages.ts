@@ -10,6 +10,7 @@ const run = promisify(execFile);
  * Installs Python packages into `folder`, unless a working installation exists.
  * @param packages pinned versions, including transitive dependencies.
  * @param check Python code that imports the packages.
+ * @param interpreter the Python that will run the packages. It needs no pip of its own.
  * @returns the command that starts Python with these packages.
  * @throws Error when python3 or its pip is missing, or the package index cannot be reached.
  */
@@ -17,20 +18,26 @@ export async function ensurePythonPackages(
   folder: string,
   packages: readonly string[],
   check: string,
+  interpreter?: string,
 ): Promise<readonly string[]> {
-  const python = ["env", `PYTHONPATH=${folder}`, "python3"];
+  const python = ["env", `PYTHONPATH=${folder}`, interpreter ?? "python3"];
   // Cached packages may be broken after a Python upgrade.
   if (existsSync(folder))
     await run("env", [...python.slice(1), "-c", check]).catch(() => remove(folder));
-  if (!existsSync(folder)) await install(folder, packages);
+  if (!existsSync(folder)) await install(folder, packages, interpreter);
   return python;
 }
 
 /** Installs into a temporary folder first, because runs may install concurrently or be interrupted. */
-async function install(folder: string, packages: readonly string[]): Promise<void> {
+async function install(
+  folder: string,
+  packages: readonly string[],
+  interpreter?: string,
+): Promise<void> {
   await mkdir(dirname(folder), { recursive: true, mode: 0o700 });
   const unfinished = await mkdtemp(join(dirname(folder), "unfinished-"));
-  const pip = ["-m", "pip", "install", "--quiet", "--only-binary", ":all:", "--no-deps"];
+  const other = interpreter === undefined ? [] : ["--python", interpreter];
+  const pip = ["-m", "pip", ...other, "install", "--quiet", "--only-binary", ":all:", "--no-deps"];
   await run("python3", [...pip, "--target", unfinished, ...packages]);
   try {
     await rename(unfinished, folder);
