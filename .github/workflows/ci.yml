@@ -37,10 +37,6 @@ jobs:
         with:
           go-version: "1.27"
           cache: false
-      - name: Install the programs that the set-up does not
-        run: |
-          apt-get -qq update
-          apt-get -qq install -y --no-install-recommends maven
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
@@ -48,6 +44,11 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - name: Install Python and Maven, which are too old in Debian
+        run: |
+          micromamba create -y -q -p /opt/python -c conda-forge "python=$(cat .python-version)" pip
+          curl -fsS https://archive.apache.org/dist/maven/maven-3/3.10.3/binaries/apache-maven-3.10.3-bin.tar.gz | tar -xz -C /opt
+          printf '%s\n' /opt/python/bin /opt/apache-maven-3.10.3/bin >>"$GITHUB_PATH"
       - name: Let git read a checkout of another owner
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run ${{ matrix.part }}

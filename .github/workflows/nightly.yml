@@ -37,7 +37,7 @@ jobs:
           DEBIAN_FRONTEND: noninteractive
         run: |
           apt-get -qq update
-          apt-get -qq install -y --no-install-recommends maven jq \
+          apt-get -qq install -y --no-install-recommends jq \
             mariadb-server redis-server rabbitmq-server python3-pika python3-redis
       - uses: actions/setup-java@v5
         with:
@@ -46,6 +46,11 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - name: Install Python and Maven, which are too old in Debian
+        run: |
+          micromamba create -y -q -p /opt/python -c conda-forge "python=$(cat .python-version)" pip
+          curl -fsS https://archive.apache.org/dist/maven/maven-3/3.10.3/binaries/apache-maven-3.10.3-bin.tar.gz | tar -xz -C /opt
+          printf '%s\n' /opt/python/bin /opt/apache-maven-3.10.3/bin >>"$GITHUB_PATH"
       - name: Let git read a checkout of another owner
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm run test:release -- --group ${{ matrix.group }}
