@@ -36,7 +36,8 @@ def respond(path):
     return b"served"`;
 
 const FILES = {
-  "gunicorn.conf.py": `${lines("gunicorn")}\ncontrol_socket_disable = True`,
+  // A worker needs hashlib for its random seed after it has changed its user, who may be unable to read Python's files.
+  "gunicorn.conf.py": `${lines("gunicorn")}\ncontrol_socket_disable = True\nimport hashlib`,
   "wsgi.py": `${RESPOND}
 def app(environ, start):
     start("200 OK", [])
