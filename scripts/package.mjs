@@ -15,7 +15,7 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { ARCHITECTURES, addNats, addNode, nfpm, run } from "./package/programs.mjs";
+import { ARCHITECTURES, addNats, addNode, nfpm, nodeVersionFor, run } from "./package/programs.mjs";
 import { PROGRAM, root } from "./program.mjs";
 import { sha256 } from "./release-archive.ts";
 
@@ -108,12 +108,12 @@ async function build({ arch, format, out, "node-mirror": mirror }, scratch) {
     const cwd = join(scratch, architecture);
     const home = join(cwd, "weir");
     cpSync(common, home, { recursive: true });
-    await addNode(home, architecture, mirror, cwd);
     addNats(home, architecture, cwd);
-    run("chmod", ["-R", "u+w,go+rX,go-w", home]);
     const name = `weir-${manifest.version}-linux-${architecture}`;
     writeFileSync(join(cwd, "nfpm.yaml"), JSON.stringify(recipeOf(architecture)));
     for (const kind of formats) {
+      await addNode(home, nodeVersionFor(kind), architecture, mirror, cwd);
+      run("chmod", ["-R", "u+w,go+rX,go-w", home]);
       const path = join(target, `${name}.${kind}`);
       if (kind === "tar.gz")
         run("tar", ["--owner=0", "--group=0", "--sort=name", "-czf", path, "weir"], { cwd });

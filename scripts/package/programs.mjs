@@ -6,6 +6,7 @@ import { unpackRelease } from "../release-archive.ts";
 
 const {
   node: NODE,
+  tarballNode: TARBALL_NODE,
   nats: NATS,
   nfpm: NFPM,
 } = JSON.parse(readFileSync(new URL("../../packaging/versions.json", import.meta.url), "utf8"));
@@ -19,14 +20,21 @@ export function run(command, args, options = {}) {
   return execFileSync(command, args, { encoding: "utf8", stdio, ...options });
 }
 
-/** Puts Node and its licence into `home`. @param mirror has the layout of nodejs.org/dist */
-export async function addNode(home, architecture, mirror, scratch) {
-  const name = `node-${NODE}-linux-${architecture}`;
-  await unpackRelease(
-    { baseUrl: `${mirror}/${NODE}`, archive: `${name}.tar.gz`, checksums: "SHASUMS256.txt" },
-    scratch,
-  );
+/** Node 26 needs libatomic. A tarball cannot declare that dependency, and slim application images lack the library. */
+export function nodeVersionFor(format) {
+  return format === "tar.gz" ? TARBALL_NODE : NODE;
+}
+
+/** Puts Node and its licence into `home`, replacing another version. @param mirror has the layout of nodejs.org/dist */
+export async function addNode(home, version, architecture, mirror, scratch) {
+  const name = `node-${version}-linux-${architecture}`;
   const folder = join(scratch, name);
+  if (!existsSync(folder)) {
+    await unpackRelease(
+      { baseUrl: `${mirror}/${version}`, archive: `${name}.tar.gz`, checksums: "SHASUMS256.txt" },
+      scratch,
+    );
+  }
   cpSync(join(folder, "bin/node"), join(home, "libexec/node"));
   cpSync(join(folder, "LICENSE"), join(home, "licenses/node.txt"));
 }

@@ -6,6 +6,7 @@ import { delimiter, dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { expect } from "vitest";
+import versions from "../../../packaging/versions.json" with { type: "json" };
 import { Results } from "../../../scripts/test/results.ts";
 import { runVitest } from "../../../scripts/test/run-vitest.ts";
 
@@ -24,7 +25,11 @@ interface Runtime {
 /** The rest of the suite runs the newest versions. These are pinned, so that an upstream release cannot break the build. */
 export const RUNTIMES: readonly Runtime[] = [
   { age: "oldest", node: lowest(engines.node), undici: lowest(dependencies.undici) },
-  { age: "previous", node: "24.24.0", undici: dependencies.undici.split(" - ")[1] },
+  {
+    age: "previous",
+    node: versions.tarballNode.slice(1),
+    undici: dependencies.undici.split(" - ")[1],
+  },
 ];
 
 /** The most direct tests of the code that uses V8 flags, or private interfaces of Node, undici and grpc-js. */
