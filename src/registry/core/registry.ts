@@ -438,13 +438,14 @@ export class Registry {
 
   /** Returns the lease group for a process that was received from another replica. */
   #groupOf(
-    { attachment }: ServedProcess,
+    { attachment, registrationId }: ServedProcess,
     record: InstanceRecord | undefined,
     nowMs: number,
   ): RecordLeases {
     const { owner, instance } = attachment;
     if (owner.replicaId !== this.#self.replicaId) return this.#foreignGroup(owner.replicaId, nowMs);
-    if (record?.isOwn === true) return record.group;
+    if (record?.isOwn === true && record.process.registrationId === registrationId)
+      return record.group;
     // An earlier run of this replica owned the process. Its client may be attached to an unreachable replica.
     if (this.asksUnowned) return this.unowned.group;
     const { leaseMs } = instance;

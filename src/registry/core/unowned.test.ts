@@ -183,3 +183,18 @@ test.each([
     expect(removed).toEqual(["i0 expired"]);
   },
 );
+
+test("a process that a peer returns to a restarted replica is probed, and does not inherit its predecessor's lease", () => {
+  registry = aRegistry({}, { asksUnowned: true });
+  const saved = new LeaseGroup<InstanceRecord>(15_000, "", 0);
+  registry.leases.add(saved);
+  const instance = anInstance({ id: "i0", registrationId: "saved" as RegistrationId });
+  registry.register({ instance, defaults: undefined }, () => saved, { nowMs: 0, wallMs: WALL_MS });
+  mergeInstanceState(registry, aProcessState({ id: "other" }));
+  const firstHlc = registry.hlc.last + 1;
+  const successor = aProcessState({ id: "i0" }, { owner: "us", firstHlc });
+  const record = mergeInstanceState(registry, successor);
+  rounds(0, 20_000);
+  expect(record.isGone).toBe(false);
+  expect(registry.unowned.group.members()).toEqual([record]);
+});
