@@ -10,11 +10,15 @@ import { quietLog } from "../../../../../test/support/control-plane/control-plan
 import { policyChange } from "../../../../../test/support/control-plane/policy-changes.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../../shared/core/names.ts";
-import { natsStorageFullError } from "../../../../shared/nats/jetstream-trouble.ts";
+import {
+  disconnectedProblem,
+  natsStorageFullError,
+} from "../../../../shared/nats/jetstream-trouble.ts";
 import type { BucketStream } from "../bucket-stream.ts";
 import { bucketKeyOf } from "./nats-bucket.ts";
 import { NatsStore } from "./nats-store.ts";
 import { revisionToJson } from "./stored-json.ts";
+import type { StreamEvents } from "./stream-link.ts";
 
 const NO_QUORUM = /did not confirm.*(majority|quorum)/;
 
@@ -35,6 +39,7 @@ async function openStore() {
     remove: vi.fn(),
     purge: vi.fn(),
   } satisfies BucketStream;
+  let link: StreamEvents | undefined;
   const store = new NatsStore({
     servers: [],
     name: "test",
@@ -46,6 +51,7 @@ async function openStore() {
     log: quietLog,
     lastGood: { load: () => undefined, save },
     link(events) {
+      link = events;
       queueMicrotask(() => void events.ready(stream));
       return { close: async () => undefined };
     },
@@ -64,6 +70,8 @@ async function openStore() {
       const message = { key: bucketKeyOf(change.key), value: revisionToJson(change) };
       content = appendToStream(content, message, { isAlone: false }) ?? content;
     },
+    disconnect: () => link?.lost(disconnectedProblem({ message: "the connection ended" })),
+    reconnect: () => link?.ready(stream),
     timeOut: () => delay(1_500).then(() => Promise.reject(new NatsError("", ErrorCode.Timeout))),
     write(name = "orders") {
       store.write(policyChange(serviceKey("default", name), "random")).then(
@@ -199,4 +207,36 @@ test("the last good copy is written once the disk has room again", async () => {
     "rejected",
     "fulfilled",
   ]);
+});
+
+test.each(["during", "before"])(
+  "a write succeeds if the connection ends %s it, and another server answers soon",
+  async (moment) => {
+    const { stream, outcomes, write, advance, disconnect, reconnect } = await openStore();
+    if (moment === "before") disconnect();
+    else {
+      stream.last.mockImplementationOnce(async () => {
+        disconnect();
+        throw new NatsError("", ErrorCode.ConnectionClosed);
+      });
+    }
+    write();
+    await advance(500);
+    expect(outcomes).toEqual([]);
+    await reconnect();
+    await advance(50);
+    expect(outcomes).toEqual(["stored"]);
+  },
+);
+
+test("writes wait for a new connection only during the 2 s after its loss", async () => {
+  const { outcomes, write, advance, disconnect } = await openStore();
+  const failure = "policies cannot be changed now: the connection ended";
+  disconnect();
+  write();
+  await advance(2_000);
+  expect(outcomes).toEqual([failure]);
+  write();
+  await advance(0);
+  expect(outcomes).toEqual([failure, failure]);
 });

@@ -40,6 +40,9 @@ const VERIFY_INTERVAL_MS = 15_000;
 
 const MAX_ATTEMPTS = 3;
 
+/** How long after a lost connection writes wait for the next one. Another NATS server usually answers within 0.2 s. */
+const RECONNECT_WAIT_MS = 2_000;
+
 /** More writes in flight would only queue in NATS and time out there. */
 const MAX_WRITING = 16;
 
@@ -71,6 +74,8 @@ export class NatsStore implements ResourceStore, SharedStore {
   readonly #lanes: SerialQueue[] = [];
   #writeCount = 0;
   #opened: OpenedBucket | undefined;
+  /** Set from the loss of a connection until the next one opens, or writes stop waiting for it. */
+  #reconnection: { readonly ended: Promise<void>; end(): void } | undefined;
   #isClosed = false;
   #cancelRecovery: () => void = () => undefined;
   #cancelVerify: () => void = () => undefined;
@@ -202,6 +207,7 @@ export class NatsStore implements ResourceStore, SharedStore {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#lose(disconnectedProblem({ message: "this server is shutting down" }));
+    this.#reconnection?.end();
     await this.#link.close();
     await this.#copy.lastGood.stop();
   }
@@ -251,6 +257,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     deadline: WriteDeadline,
   ): Promise<Revision | undefined> {
     const { key } = decided;
+    if (this.#reconnection !== undefined) await this.#reconnection.ended;
     const opened = await this.#verified();
     const { newest, previous } = await opened.bucket.head(key, this.#copy.admission(this.history));
     if (newest !== undefined) this.#copy.learn(newest);
@@ -325,6 +332,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     if (this.#isClosed) return this.#copy.stop();
     this.#opened = { bucket, room: new StreamStorageManager(bucket, this.#options) };
     this.#trouble = undefined;
+    this.#reconnection?.end();
     this.#verifyLater(this.#opened);
     this.#recoverAfterElections(this.#opened);
   }
@@ -356,7 +364,19 @@ export class NatsStore implements ResourceStore, SharedStore {
     });
   }
 
+  #expectReconnection(): void {
+    const { promise: ended, resolve } = Promise.withResolvers<void>();
+    const end = (): void => {
+      cancel();
+      this.#reconnection = undefined;
+      resolve();
+    };
+    const cancel = this.#options.clock.after(RECONNECT_WAIT_MS, end);
+    this.#reconnection = { ended, end };
+  }
+
   #lose(trouble: JetStreamProblem): void {
+    if (this.#opened !== undefined) this.#expectReconnection();
     this.#opened = undefined;
     this.#refused = undefined;
     this.#copy.stop();
