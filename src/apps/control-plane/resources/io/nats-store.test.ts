@@ -22,6 +22,14 @@ import type { StreamEvents } from "./stream-link.ts";
 
 const NO_QUORUM = /did not confirm.*(majority|quorum)/;
 
+const DELETION = {
+  ...policyChange(serviceKey("default", "orders"), "random"),
+  spec: undefined,
+  changedAtMs: 0,
+  etag: "1",
+  revision: 1,
+};
+
 /** A store on an empty stream whose requests a test can delay or fail. */
 async function openStore() {
   const clock = new FakeClock();
@@ -239,4 +247,16 @@ test("writes wait for a new connection only during the 2 s after its loss", asyn
   write();
   await advance(0);
   expect(outcomes).toEqual([failure, failure]);
+});
+
+test.each([
+  ["a repair", (store: NatsStore) => store.repair(), 0],
+  ["the clearing of a history", (store: NatsStore) => store.clear(DELETION, 1), true],
+])("%s waits for a new connection too", async (_, change, result) => {
+  const { store, advance, disconnect, reconnect } = await openStore();
+  disconnect();
+  const outcome = change(store).catch((error: Error) => error.message);
+  await advance(500);
+  await reconnect();
+  expect(await outcome).toBe(result);
 });

@@ -40,7 +40,7 @@ const VERIFY_INTERVAL_MS = 15_000;
 
 const MAX_ATTEMPTS = 3;
 
-/** How long after a lost connection writes wait for the next one. Another NATS server usually answers within 0.2 s. */
+/** How long after a lost connection changes wait for the next one. It leaves a write time to finish before its deadline. */
 const RECONNECT_WAIT_MS = 2_000;
 
 /** More writes in flight would only queue in NATS and time out there. */
@@ -179,8 +179,7 @@ export class NatsStore implements ResourceStore, SharedStore {
   }
 
   async repair(): Promise<number> {
-    if (this.#opened === undefined) throw this.#unwritable();
-    const { bucket, room } = this.#opened;
+    const { bucket, room } = await this.#connected();
     try {
       this.markSuspect();
       await this.#copy.check(bucket);
@@ -257,7 +256,6 @@ export class NatsStore implements ResourceStore, SharedStore {
     deadline: WriteDeadline,
   ): Promise<Revision | undefined> {
     const { key } = decided;
-    if (this.#reconnection !== undefined) await this.#reconnection.ended;
     const opened = await this.#verified();
     const { newest, previous } = await opened.bucket.head(key, this.#copy.admission(this.history));
     if (newest !== undefined) this.#copy.learn(newest);
@@ -304,11 +302,18 @@ export class NatsStore implements ResourceStore, SharedStore {
     if (this.#refused === refused) this.#refused = trouble && { ...refused, trouble };
   }
 
+  /** Returns the bucket, after waiting for the successor of a connection that has just ended. @throws MeshError STORAGE_FAILED */
+  async #connected(): Promise<OpenedBucket> {
+    await this.#reconnection?.ended;
+    if (this.#opened === undefined) throw this.#unwritable();
+    return this.#opened;
+  }
+
   /** Compares the local copy with the stream, then returns the bucket. @throws MeshError STORAGE_FAILED */
   async #verified(): Promise<OpenedBucket> {
-    const opened = this.#opened;
-    if (opened !== undefined) await this.#verify(opened);
-    if (opened === undefined || this.#copy.alarm !== "") throw this.#unwritable();
+    const opened = await this.#connected();
+    await this.#verify(opened);
+    if (this.#copy.alarm !== "") throw this.#unwritable();
     return opened;
   }
 
