@@ -22,6 +22,11 @@ import type { StreamEvents } from "./stream-link.ts";
 
 const NO_QUORUM = /did not confirm.*(majority|quorum)/;
 
+/** nats.js rejects the requests in flight with a timeout when their connection ends. */
+const ENDED_REQUEST = new NatsError("", ErrorCode.Timeout);
+
+const DOUBT = "NATS did not confirm an earlier attempt, so read the resource before you try again";
+
 const DELETION = {
   ...policyChange(serviceKey("default", "orders"), "random"),
   spec: undefined,
@@ -40,7 +45,7 @@ async function openStore() {
     facts: vi.fn(async () => streamFactsOf(content, true)),
     peek: vi.fn(async () => streamFactsOf(content, true)),
     after: async (revision) => content.messages.find((one) => one.revision > revision),
-    last: vi.fn(async () => undefined),
+    last: vi.fn<BucketStream["last"]>(async () => undefined),
     publish: vi.fn(async () => 1),
     follow: vi.fn(async () => () => undefined),
     update: vi.fn(),
@@ -67,7 +72,12 @@ async function openStore() {
   await nextTurn();
   const delay = (ms: number) => new Promise<void>((resolve) => clock.after(ms, resolve));
   const outcomes: string[] = [];
+  const append = (message: { key: string; value: string }) => {
+    content = appendToStream(content, message, { isAlone: false }) ?? content;
+    return content.messages.at(-1);
+  };
   return {
+    append,
     stream,
     outcomes,
     store,
@@ -75,8 +85,7 @@ async function openStore() {
     /** Stores a change of another replica, which the watch does not report. */
     changeElsewhere(name: string) {
       const change = { ...policyChange(serviceKey("default", name), "random"), changedAtMs: 0 };
-      const message = { key: bucketKeyOf(change.key), value: revisionToJson(change) };
-      content = appendToStream(content, message, { isAlone: false }) ?? content;
+      return append({ key: bucketKeyOf(change.key), value: revisionToJson(change) });
     },
     disconnect: () => link?.lost(disconnectedProblem({ message: "the connection ended" })),
     reconnect: () => link?.ready(stream),
@@ -225,7 +234,7 @@ test.each(["during", "before"])(
     else {
       stream.last.mockImplementationOnce(async () => {
         disconnect();
-        throw new NatsError("", ErrorCode.ConnectionClosed);
+        throw ENDED_REQUEST;
       });
     }
     write();
@@ -259,4 +268,34 @@ test.each([
   await advance(500);
   await reconnect();
   expect(await outcome).toBe(result);
+});
+
+test("a write that was sent on a lost connection is reported as unconfirmed", async () => {
+  const { stream, outcomes, write, advance, disconnect } = await openStore();
+  stream.publish.mockImplementationOnce(async () => {
+    disconnect();
+    throw ENDED_REQUEST;
+  });
+  write();
+  await advance(2_000);
+  expect(outcomes).toEqual([`policies cannot be changed now: the connection ended. ${DOUBT}`]);
+});
+
+test("an unconfirmed write that another change overtakes blames no quorum, and fails no queued write", async () => {
+  const { stream, outcomes, write, advance, changeElsewhere, append } = await openStore();
+  stream.publish.mockImplementationOnce(async () => {
+    const theirs = changeElsewhere("orders");
+    stream.last.mockImplementation(async (key) => (key === theirs?.key ? theirs : undefined));
+    throw ENDED_REQUEST;
+  });
+  stream.publish.mockImplementation(
+    async (key = "", value = "") => append({ key, value })?.revision ?? 0,
+  );
+  write("orders");
+  for (let index = 0; index < 40; index++) write(`service-${index}`);
+  await advance(500);
+  expect(outcomes.filter((one) => one !== "stored")).toEqual([
+    `another change came first. ${DOUBT}`,
+  ]);
+  expect(outcomes).toHaveLength(41);
 });

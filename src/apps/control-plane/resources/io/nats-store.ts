@@ -33,6 +33,7 @@ import { type FollowerOptions, NatsFollower } from "./nats-follower.ts";
 import { POLL_INTERVAL_MS } from "./stream-feed.ts";
 import { natsStreamLink, type StreamLink } from "./stream-link.ts";
 import { StreamStorageManager, type StreamStorageOptions } from "./stream-storage-manager.ts";
+import { overtakenError, type UncertainWrite, withDoubt } from "./uncertain-write.ts";
 import { WriteDeadline } from "./write-deadline.ts";
 
 /** How often this replica's copy is compared with the stream. */
@@ -56,13 +57,6 @@ export interface NatsStoreOptions extends KvBucketOptions, FollowerOptions, Stre
 interface OpenedBucket {
   readonly bucket: NatsBucket;
   readonly room: StreamStorageManager;
-}
-
-/** A write that failed but may have been stored. `previous` is the key's last revision before the write. */
-interface UncertainWrite {
-  previous?: number;
-  /** Set as soon as an attempt sends the change. */
-  wasSent?: boolean;
 }
 
 /** Resources of a cluster in JetStream. Reads come from memory. Writes need NATS' quorum and fail without it. */
@@ -242,7 +236,7 @@ export class NatsStore implements ResourceStore, SharedStore {
         const stored = await this.#attempt(change, doubt, deadline);
         if (stored !== undefined) return stored;
       } catch (error) {
-        if (error instanceof MeshError) throw error;
+        if (error instanceof MeshError) throw withDoubt(error, doubt);
         deadline.recordFailure(error);
       }
     }
@@ -263,7 +257,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     const made = this.history.findByChangeId(decided);
     if (made !== undefined) return made;
     // Give up if the key has changed since an uncertain write, because repeating the write could undo that change.
-    if ((doubt.previous ?? previous) !== previous) return undefined;
+    if ((doubt.previous ?? previous) !== previous) throw overtakenError();
     if (deadline.isExpired) return undefined;
     const present = this.history.get(key);
     if (!matchesExpectedEtag(expected, present)) throw etagMismatch(key, expected, present);
