@@ -1,4 +1,4 @@
-/** Takes four Compose stacks through the same operations with and without Weir. See README.md. */
+/** Takes six Compose stacks through the same operations with and without Weir. See README.md. */
 
 import { errorMessage } from "../../../src/shared/core/mesh-error.ts";
 import { Fixture } from "../../support/harness/fixture.ts";
