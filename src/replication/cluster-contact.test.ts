@@ -224,3 +224,35 @@ test("an instance registered under a clock that runs ahead can still be replaced
     ["next", "r1"],
   ]);
 });
+
+/** Registers a process that supersedes the one of `attach`. Other replicas hold it back for 10 s. */
+function registerFutureSuccessor({ clock }: FakeCluster, { replica }: ControlPlane): void {
+  replica.registry.hlc.advance(1_024 * Math.floor(clock.wallMs() + 3_600_000));
+  replica.register(aRegisterInput({ id: "a", registrationId: "next" as RegistrationId }));
+}
+
+test("a process does not count as replicated while its replica holds back its successor", async () => {
+  const { cluster, one, two } = await three();
+  // In its first minute, a replica confirms nothing while it holds back any entry.
+  await cluster.pass(60_000, 500);
+  registerFutureSuccessor(cluster, two);
+  const isAnnounced = attach(one);
+  await cluster.pass(5_000, 100);
+  expect(isAnnounced()).toEqual([false, false]);
+});
+
+test("a replica that holds back part of a peer's list confirms no change of a third replica", async () => {
+  const { cluster, network, one, two } = await three();
+  cluster.replica("four");
+  await cluster.pass(30_000, 500);
+  network.cut(["one", "two", "four"], ["three"]);
+  const isAnnounced = attach(one);
+  await cluster.pass(6_000, 100);
+  // Replica three gets the registration only from two, together with a successor that one does not hear of.
+  network.calm();
+  network.cut(["two"], ["one", "four"]);
+  network.cut(["one", "four"], ["three"]);
+  registerFutureSuccessor(cluster, two);
+  await cluster.pass(8_000, 100);
+  expect(isAnnounced()).toEqual([false, false]);
+});

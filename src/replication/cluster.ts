@@ -175,7 +175,8 @@ export class Cluster {
     });
     const { missing, replicator } = this;
     const heard = { members, missing, hasWitness: options.leadership !== undefined };
-    this.contact = new ClusterContact({ ...heard, clock, own: replicator.own, isSynced });
+    const { own, incoming } = replicator;
+    this.contact = new ClusterContact({ ...heard, clock, own, incoming, isSynced });
     this.#orphans = options.prober && this.#orphanManager(options.prober);
     this.view = new ClusterViews({
       ...options,

@@ -3,6 +3,7 @@ import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import { aProcessState, aRegistry } from "../../test/support/registry/registry.ts";
 import { hlcAt } from "../registry/core/hlc.ts";
+import type { RegistrationId } from "../shared/core/names.ts";
 import { IncomingStateMerger } from "./incoming-states.ts";
 
 const { service, instanceId: id } = aLeaseKey("a");
@@ -34,6 +35,33 @@ test("a future-dated entry holds back the changes of its sender as well as those
   merger.retry();
   expect(heldBack()).toEqual([]);
 });
+
+test("a future-dated entry of a load holds back the changes of every replica", () => {
+  const { clock, merger, futureEntry } = aMerger();
+  merger.merge(futureEntry(0), "sender", true);
+  merger.merge(futureEntry(1), "owner");
+  expect(merger.holdsBack("other")).toBe(true);
+  clock.advance(10_000);
+  merger.retry();
+  expect(merger.holdsBack("other")).toBe(false);
+});
+
+test.each([
+  ["us", true],
+  ["them", false],
+])(
+  "a future-dated entry contests only the processes of this replica (owner: %s)",
+  (owner, expected) => {
+    const { clock, registry, merger, futureEntry } = aMerger();
+    const rival = aProcessState({ id: "a", registrationId: "rival" as RegistrationId }, { owner });
+    registry.merge(service, id, [rival], { nowMs: clock.nowMs(), wallMs: clock.wallMs() });
+    merger.merge(futureEntry(0), "owner");
+    expect(merger.contestsOwn).toBe(expected);
+    clock.advance(10_000);
+    merger.retry();
+    expect(merger.contestsOwn).toBe(false);
+  },
+);
 
 test("a change of a known process applies at once, although the process is dated in the future", () => {
   const { clock, registry, merger, futureEntry } = aMerger();

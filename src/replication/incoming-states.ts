@@ -18,6 +18,7 @@ const MAX_WAIT_MS = 10_000;
 type FutureDatedEntry = StateEntry & {
   readonly sinceMs: number;
   readonly senders: ReadonlySet<string>;
+  readonly isOfLoad: boolean;
 };
 
 const NOTHING = { isNews: false, isOutdated: false };
@@ -61,12 +62,25 @@ export class IncomingStateMerger {
 
   /** Whether a change from the given replica is delayed because an entry for its instance is dated in the future. */
   holdsBack(replicaId: string): boolean {
-    const isSender = ({ senders }: FutureDatedEntry): boolean => senders.has(replicaId);
-    return this.earlyOf(replicaId) > 0 || [...this.#early.values()].some(isSender);
+    const mayHaveItsChange = ({ senders, isOfLoad }: FutureDatedEntry): boolean =>
+      isOfLoad || senders.has(replicaId);
+    return this.earlyOf(replicaId) > 0 || [...this.#early.values()].some(mayHaveItsChange);
   }
 
-  /** @param from the replica that sent the entry @returns the result of `Registry.merge` */
-  merge(entry: StateEntry, from = ""): ReturnType<Registry["merge"]> {
+  /** Whether a delayed entry is about to supersede a process of this replica, which peers may therefore never list. */
+  get contestsOwn(): boolean {
+    const { services } = this.#registry;
+    return [...this.#early.values()].some(
+      ({ service, id }) => services.get(service)?.records.get(id)?.isOwn,
+    );
+  }
+
+  /**
+   * @param from the replica that sent the entry
+   * @param isOfLoad whether the entry is part of a peer's whole state, which stands in for the logs of all replicas
+   * @returns the result of `Registry.merge`
+   */
+  merge(entry: StateEntry, from = "", isOfLoad = false): ReturnType<Registry["merge"]> {
     if (!this.#isEarly(entry, this.#clock.wallMs())) return this.#apply(entry, from);
     const key = `${entry.service}/${entry.id}`;
     const waiting = this.#early.get(key);
@@ -74,7 +88,13 @@ export class IncomingStateMerger {
     const state = joinStates(waiting?.state ?? [], entry.state);
     const senders = new Set(waiting?.senders).add(from);
     const sinceMs = waiting?.sinceMs ?? this.#clock.nowMs();
-    this.#early.set(key, { ...entry, state, sinceMs, senders });
+    this.#early.set(key, {
+      ...entry,
+      state,
+      sinceMs,
+      senders,
+      isOfLoad: isOfLoad || waiting?.isOfLoad === true,
+    });
     return NOTHING;
   }
 

@@ -158,7 +158,8 @@ export class PeerPulls {
       // A tombstone that this replica has already dropped would displace a newer one.
       const isOld =
         request.want.kind === "missing" && hasEndedBy(entry.state, comparison.endedAfterHlc);
-      if ((isOld && ours === undefined) || !incoming.merge(entry, replicaId).isNews) continue;
+      if (isOld && ours === undefined) continue;
+      if (!incoming.merge(entry, replicaId, comparison.isLoad).isNews) continue;
       comparison.hasNews = true;
       comparison.isSpreading ||= (ours?.attachment?.owner.replicaId ?? replicaId) !== replicaId;
     }
