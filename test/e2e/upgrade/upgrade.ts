@@ -9,7 +9,7 @@ import { buildEarlierRelease, isInHistory, readRelease } from "./upgrade-release
 const PARTS = [
   { name: "plain", commit: "97a7109", run: runPlainUpgrade },
   { name: "secured", commit: "696fd000", run: runSecuredUpgrade },
-  { name: "latest", commit: "95668e0f", run: runSecuredUpgrade },
+  { name: "latest", commit: "719327a3f", run: runSecuredUpgrade },
 ] as const;
 
 /** Upgrades from earlier releases to this build and back, under load. Sums the figures of all scenarios. */

@@ -21,7 +21,7 @@ import { describeVerdict, summarise } from "./report.ts";
 import { CHART_PATH, CURRENT_RELEASE, Site } from "./site.ts";
 
 /** The commit from which the chart is upgraded. */
-const EARLIER_COMMIT = "95668e0f";
+const EARLIER_COMMIT = "719327a3f";
 
 /** How long the calls continue in a settled cluster before the next operation. */
 const QUIET_MS = 8_000;
