@@ -106,7 +106,7 @@ async function startReplica(
     nats: natsUrl,
     settleAfter,
     flags: [...(options.flags ?? [])],
-    ...(options.hasState && { stateDir }),
+    stateDir: options.hasState ? stateDir : "none",
   });
   const preloading = preload === undefined ? [] : ["--import", pathOf(preload)];
   const command = [process.execPath, ...preloading, main, ...args];

@@ -57,11 +57,12 @@ export async function startWeirServer(flags: readonly string[] = []): Promise<Se
   return { ...server, stop };
 }
 
-/** One replica as `weir server` starts it, without a state directory. */
+/** One replica with default settings that keeps no state. */
 export async function startBareWeirServer(): Promise<Server> {
   const address = `127.0.0.1:${await freePort()}`;
   const admin = `127.0.0.1:${await freePort()}`;
   const args = [pathOf("../src/apps/cli/main.ts"), "server", "--listen", address, "--admin", admin];
+  args.push("--state-dir", "none");
   return start("weir", args, address, async () => (await fetch(`http://${admin}/healthz`)).ok);
 }
 

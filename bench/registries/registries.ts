@@ -88,6 +88,7 @@ async function compareEureka(options: RegistriesOptions): Promise<BenchResult> {
 async function startWeir(): Promise<Server> {
   const [listen, admin, address] = [await free(), await free(), await free()];
   const flags = ["--listen", listen, "--admin", admin, "--eureka", address, "--settle-after", "0s"];
+  flags.push("--state-dir", "none");
   const folder = builtPackage();
   const program = [process.execPath, join(folder, "dist/apps/cli/main.js"), "server", ...flags];
   const server = await startProgram("weir", program, address, () => isUp(address));

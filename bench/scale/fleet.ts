@@ -37,7 +37,12 @@ export async function startFleet(size: number) {
   ];
   const flags = [...PORTS.flatMap((name) => [`--${name}`, ports[name]]), "--settle-after", "0s"];
   const isReady = async () => (await fetch(`http://${ports.admin}/readyz`)).ok;
-  const server = await startProgram("weir", [...node, "server", ...flags], ports.listen, isReady);
+  const server = await startProgram(
+    "weir",
+    [...node, "server", "--state-dir=none", ...flags],
+    ports.listen,
+    isReady,
+  );
   const client = new RegistryServiceClient(ports.listen, credentials.createInsecure());
   const session = client.attach().on("error", () => undefined);
   session.write({

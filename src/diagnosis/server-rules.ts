@@ -123,20 +123,6 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
     }),
   },
   {
-    id: "no-state-directory",
-    severity: "warning",
-    title: "Registrations do not survive a restart of the control plane",
-    why: "After a restart, the registry is empty until the instances register again, and drains, maintenance and evictions are lost.",
-    find: ofServer(({ stateDirectory, replicaId }) => {
-      if (stateDirectory === undefined) return undefined;
-      return violationIf(stateDirectory.path === "", () => ({
-        subject: `server ${replicaId}`,
-        what: "The replica runs without a state directory.",
-        fix: "weir server --state-dir /var/lib/weir",
-      }));
-    }),
-  },
-  {
     id: "state-directory-unusable",
     severity: "error",
     title: "The state directory is missing or not writable",

@@ -26,18 +26,18 @@ import { idField } from "../../shared/config/word-fields.ts";
 import { hostOf, joinHostPort, splitHostPort } from "../../shared/core/host-port.ts";
 import { isLoopback } from "../../shared/core/loopback.ts";
 import { hostPartOfId } from "../../shared/core/names.ts";
-import { DEFAULT_STATE_DIR } from "../../shared/core/trust.ts";
+import { DEFAULT_STATE_DIR, NO_STATE_DIR } from "../../shared/core/trust.ts";
 import { alarmsShape } from "./alarms/server-settings.ts";
 import { compatShape } from "./compat/settings.ts";
+import { DEFAULT_PORT, defaultStateDir } from "./default-state-dir.ts";
 import { advertiseProblem, natsAddressProblem } from "./identity/core/nats-members.ts";
 import { kubernetesShape, kubernetesViolations } from "./identity/settings.ts";
 import { natsShape, natsViolations } from "./nats-fields.ts";
 
-const DEFAULT_PORT = 7400;
 const LISTEN = "<host:port> listen address for the gRPC API";
 const REPLICA_ID = "<id> unique ID of this control plane replica";
 const STATE_DIR =
-  "<dir> directory in which registrations and other state persist across restarts; a replica that runs its own NATS server uses .weir/server by default";
+  "<dir> directory in which resources, registrations and other state persist across restarts, or `none` to keep nothing";
 
 export const schema = z.object({
   listen: setting(addressField.default(`127.0.0.1:${DEFAULT_PORT}`), LISTEN),
@@ -46,7 +46,9 @@ export const schema = z.object({
     "<host:port> listen address for the admin port, which serves the dashboard, health checks, metrics and JSON status pages",
   ),
   adminHosts: adminHostsSetting,
-  stateDir: setting(z.string().min(1).optional(), STATE_DIR),
+  stateDir: setting(z.string().min(1).optional(), STATE_DIR, {
+    default: `${DEFAULT_STATE_DIR}, with a suffix for another port, another cluster or --nats`,
+  }),
   join: setting(
     joinTokenSchema.optional(),
     "<token> join an existing cluster with this replica token and obtain the cluster's CA; needed only at the first start (env: WEIR_JOIN)",
@@ -88,34 +90,39 @@ export const schema = z.object({
 const NO_CA =
   "--state-dir holds no CA; start with --join and a token of `weir token create --role replica`, restore a backup, or run `weir init` for a new cluster";
 
-export type ServerConfig = z.infer<typeof schema>;
+export type ServerConfig = z.infer<typeof schema> & {
+  /** Set if nobody named `stateDir` and no CA needs it, so that the server may start although it cannot write there. */
+  readonly isStateDirOptional?: true;
+};
 
 /** Reads a replica's NATS identity from its state directory. Returns `undefined` if it runs no NATS server. */
 type NatsMemberReader = (
   stateDir: string,
 ) => { replicaId: string; address: string; cluster: string } | undefined;
 
-/** A replica that runs its own NATS server defaults to a state directory and a public listen address. */
-function withOwnNats(
+/** Adds the defaults that depend on other settings. A replica that runs its own NATS server has a public listen address. */
+function withDerivedDefaults(
   raw: RawSettings,
   isInitialised: (stateDir: string) => boolean,
   natsMemberIn: NatsMemberReader,
 ): ParsedSettings<ServerConfig> & { readonly violations: SettingViolation[] } {
   const plain = parseSettings(schema, raw);
   const { stateDir = DEFAULT_STATE_DIR, nats, join, advertise, natsProgram } = plain.settings;
-  const natsMember =
-    nats && plain.settings.stateDir === undefined ? undefined : natsMemberIn(stateDir);
+  const mayRunNats = stateDir !== NO_STATE_DIR && !(nats && plain.settings.stateDir === undefined);
+  const natsMember = mayRunNats ? natsMemberIn(stateDir) : undefined;
   const isJoining = join !== undefined && nats === undefined && !isInitialised(stateDir);
   if (natsMember === undefined && !isJoining) {
     const description = "has no effect unless `weir init --cluster` has made the cluster";
-    return { ...plain, violations: natsProgram ? [{ path: ["natsProgram"], description }] : [] };
+    const violations = natsProgram ? [{ path: ["natsProgram"], description }] : [];
+    const standard = schema.extend({ stateDir: stateDirField(defaultStateDir(plain.settings)) });
+    return { ...parseSettings<ServerConfig>(standard, raw), violations };
   }
   const own = schema.extend({
     listen: setting(
       addressField.default(defaultListen(advertise ?? natsMember?.address, join)),
       LISTEN,
     ),
-    stateDir: setting(z.string().min(1).default(stateDir), STATE_DIR),
+    stateDir: stateDirField(stateDir),
     replicaId: setting(
       idField.default(natsMember?.replicaId || plain.settings.replicaId),
       REPLICA_ID,
@@ -123,6 +130,10 @@ function withOwnNats(
   });
   const parsed = parseSettings<ServerConfig>(own, raw);
   return { ...parsed, violations: ownNatsViolations(parsed, natsMember?.cluster) };
+}
+
+function stateDirField(standard: string): z.ZodType<string> {
+  return setting(z.string().min(1).default(standard), STATE_DIR);
 }
 
 /** Returns the default listen address: all interfaces, unless the cluster runs on loopback. */
@@ -160,8 +171,13 @@ export function serverConfigFrom(
   isInitialised: (stateDir: string) => boolean = () => false,
   natsMemberIn: NatsMemberReader = () => undefined,
 ): ParsedSettings<ServerConfig> {
-  const { violations: ofOwnNats, ...parsed } = withOwnNats(raw, isInitialised, natsMemberIn);
-  const { settings } = parsed;
+  const { violations: ofOwnNats, ...parsed } = withDerivedDefaults(
+    raw,
+    isInitialised,
+    natsMemberIn,
+  );
+  const stateDir = parsed.settings.stateDir === NO_STATE_DIR ? undefined : parsed.settings.stateDir;
+  const settings = { ...parsed.settings, stateDir };
   const { listen, admin, dns, consul, eureka, nacos, nacosHttp } = settings;
   const compatListeners = {
     ...(consul && { consul }),
@@ -169,7 +185,7 @@ export function serverConfigFrom(
     ...(nacos && { nacos }),
     ...(nacosHttp && { nacosHttp }),
   };
-  const { stateDir, join } = settings;
+  const { join } = settings;
   // With a CA, the ports reject unauthenticated remote callers, unless `insecure` is set.
   const hasCa =
     stateDir !== undefined &&
@@ -185,7 +201,8 @@ export function serverConfigFrom(
     ...nacosViolations(settings),
   ];
   if (violations.length > 0) throw settingsError(violations, parsed.placeOf);
-  return parsed;
+  const isOptional = stateDir !== undefined && !hasCa && parsed.placeOf(["stateDir"]) === "default";
+  return { ...parsed, settings: { ...settings, ...(isOptional && { isStateDirOptional: true }) } };
 }
 
 function joinViolations(

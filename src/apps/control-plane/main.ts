@@ -1,7 +1,10 @@
 import { weirGrpcServices } from "../../api/grpc/weir-services.ts";
 import { updateEncoder } from "../../discovery/wire/update.ts";
 import { openRegistryStore } from "../../registry/store/file-registry-store.ts";
-import { noRegistryStore } from "../../registry/store/no-registry-store.ts";
+import {
+  noRegistryStore,
+  unwritableRegistryStore,
+} from "../../registry/store/no-registry-store.ts";
 import { type ClusterBus, openClusterBus } from "../../replication/bus/cluster-bus.ts";
 import { LeaderLease } from "../../replication/leader/leader-lease.ts";
 import { ReplicationWire } from "../../replication/wire/replication.ts";
@@ -9,6 +12,7 @@ import { planReload, type SettingsReloadResult } from "../../shared/config/reloa
 import { reloadableKeysOf } from "../../shared/config/setting.ts";
 import type { CompatListenerAddresses } from "../../shared/core/compat-listeners.ts";
 import { EventCounter } from "../../shared/core/event-counter.ts";
+import type { MeshError } from "../../shared/core/mesh-error.ts";
 import { RepeatedLogFilter } from "../../shared/core/repeated-messages.ts";
 import type { DnsResponseCode } from "../../shared/dns/core/dns-message.ts";
 import { FinishedCallCounter } from "../../shared/grpc/server/finished-calls.ts";
@@ -36,6 +40,7 @@ import type { ControlPlaneOptions } from "./assemble.ts";
 import { readerSettingsOf } from "./compat/reader-settings.ts";
 import { type ServerConfig, schema } from "./config.ts";
 import { dashboardFiles } from "./dashboard-files.ts";
+import { prepareDefaultStateDir } from "./default-state-dir.ts";
 import { runStep, type StartContext, type StartedFeatures } from "./features.ts";
 import { openResourceStore, resourceFileOf } from "./resources/io/open-store.ts";
 import { resourceService } from "./resources/io/resource-server.ts";
@@ -53,6 +58,8 @@ export interface RunningServer {
   readonly compatListeners: CompatListenerAddresses;
   readonly isTls: boolean;
   readonly isInitialised: boolean;
+  /** `undefined` if the server keeps nothing on disk. */
+  readonly stateDir: string | undefined;
   /**
    * Resolves with an exit code if the replica must exit: its id was taken, it was revoked, or it has not joined a
    * strict cluster.
@@ -80,17 +87,39 @@ export function runServer(
       (open) => open.stop(),
     );
     const context: StartContext = { config: given, env: process.env, log, cleanup };
-    const started = await runStep("start", await runStep("configure", context));
+    const usable = withUsableStateDir(await runStep("configure", context));
+    const started = await runStep("start", usable);
     const server = await startServer(started, softwareVersion, {
       ...security,
       mesh: started.ca?.callers,
     });
-    // The cluster name and address were filled in at startup, so a reload must not report them as changed.
-    const { cluster, advertise } = started.config;
-    const completed = (wanted: ServerConfig): ServerConfig =>
-      started.ownNats ? { ...wanted, cluster, advertise: wanted.advertise ?? advertise } : wanted;
+    // The cluster name, address and state directory were decided at startup, so a reload must not report them as changed.
+    const { cluster, advertise, stateDir } = started.config;
+    const completed = (wanted: ServerConfig): ServerConfig => ({
+      ...wanted,
+      ...(started.ownNats && { cluster, advertise: wanted.advertise ?? advertise }),
+      ...(wanted.stateDir === given.stateDir && { stateDir }),
+    });
     return { ...server, reload: (wanted) => server.reload(wanted && completed(wanted)) };
   });
+}
+
+interface DiskRefusal {
+  /** The error for every change that a restart would lose, if the server has no place to keep changes. */
+  readonly refusal?: MeshError;
+}
+
+/** Lets a server start without its default state directory, as in a read-only container. @throws MeshError */
+function withUsableStateDir<Context extends StartContext>(context: Context): Context & DiskRefusal {
+  const { config, log } = context;
+  if (!config.isStateDirOptional || config.stateDir === undefined) return context;
+  const refusal = prepareDefaultStateDir(config.stateDir);
+  if (refusal === undefined) return context;
+  const diskless = { ...context, config: { ...config, stateDir: undefined } };
+  // In a cluster, JetStream keeps the resources, and the other replicas keep the drains.
+  if (config.nats !== undefined) return diskless;
+  log.warn({}, refusal.message);
+  return { ...diskless, refusal };
 }
 
 /** Opens the connection to the peers. Returns `undefined` for a standalone replica. */
@@ -122,13 +151,13 @@ function refusalLog(log: Log): (problem: { kind: string; message: string }) => v
 
 /** Opens the resource store, and exposes the state files to health checks and backups. @throws MeshError */
 function storageOf(
-  { stateDir }: ServerConfig,
+  { config: { stateDir }, refusal, log }: StartedFeatures & DiskRefusal,
   cluster: ClusterBus | undefined,
   stateFiles: StateFiles | undefined,
-  log: Log,
 ): Pick<ControlPlaneOptions, "resourceStore" | "fileProblems" | "copyState"> {
   const resourceStore = openResourceStore({
     stateDir,
+    refusal,
     clock: systemClock,
     log,
     ...(cluster && { cluster: cluster.policies }),
@@ -146,15 +175,16 @@ function storageOf(
 
 /** Starts the replica with its storage and its connection to the peers. @throws MeshError */
 function startPlane(
-  started: StartedFeatures,
+  started: StartedFeatures & DiskRefusal,
   softwareVersion: string,
   { certificates }: OpenListenerSecurity,
   { fenced, stateFiles }: { fenced: (reason: string) => void; stateFiles: StateFiles | undefined },
   cleanup: CleanupStack,
 ) {
-  const { config, log, ca, ownNats } = started;
+  const { config, log, ca, ownNats, refusal } = started;
   const { stateDir, replicaId, settleAfter, advertise: address = "" } = config;
-  const store = stateDir === undefined ? noRegistryStore : openRegistryStore(stateDir);
+  const diskless = refusal === undefined ? noRegistryStore : unwritableRegistryStore(refusal);
+  const store = stateDir === undefined ? diskless : openRegistryStore(stateDir);
   const calls = new FinishedCallCounter();
   const dnsAnswers = new EventCounter<DnsResponseCode>([]);
   const finishedCalls = () => calls.list();
@@ -174,7 +204,7 @@ function startPlane(
     softwareVersion,
     store,
     host,
-    ...storageOf(config, cluster, stateFiles, log),
+    ...storageOf(started, cluster, stateFiles),
     encoder: updateEncoder,
     resolver: systemNameResolver,
     settleAfterMs: settleAfter,
@@ -213,7 +243,7 @@ function publishHealth(whyNotReady: () => string[], health: HealthRegistry): () 
 type PrepareReload = (wanted: ServerConfig) => () => string[];
 
 async function startServer(
-  started: StartedFeatures,
+  started: StartedFeatures & DiskRefusal,
   softwareVersion: string,
   security: OpenListenerSecurity,
 ): Promise<RunningServer> {
@@ -275,6 +305,7 @@ async function startServer(
     compatListeners,
     isTls,
     isInitialised: ca !== undefined,
+    stateDir: config.stateDir,
     ended: fence.promise.then(() => 1),
     whyNotReady: probes.whyNotReady,
     reload(wanted = config) {

@@ -102,8 +102,11 @@ export interface RootCertificateLink {
 export const DEFAULT_IDENTITY_DIR = ".weir/identity";
 export const NO_IDENTITY = "none";
 
-/** The state directory of a replica that runs a NATS server, if no `--state-dir` is given. */
+/** The state directory of a server with default settings. */
 export const DEFAULT_STATE_DIR = ".weir/server";
+
+/** The value of `--state-dir` with which a server keeps nothing. */
+export const NO_STATE_DIR = "none";
 
 /** One replica's view of the certificates and tokens that will expire unless an operator acts. */
 export interface CaExpiryStatus {

@@ -31,7 +31,13 @@ function stopAfterTest<T extends { stop(): Promise<void> }>(running: T): T {
 }
 
 async function aServer(more: { listen?: string; stateDir?: string; settleAfter?: string } = {}) {
-  const flags = { listen: await freeAddress(), admin: "127.0.0.1:0", settleAfter: "0s", ...more };
+  const flags = {
+    listen: await freeAddress(),
+    admin: "127.0.0.1:0",
+    settleAfter: "0s",
+    stateDir: "none",
+    ...more,
+  };
   return stopAfterTest(await runServer(serverConfigFrom({ flags, env: {} }).settings, "test"));
 }
 

@@ -27,7 +27,7 @@ beforeEach(() => {
 });
 
 async function aServer(listen = "127.0.0.1:0") {
-  const flags = { listen, admin: "127.0.0.1:0", settleAfter: "0s" };
+  const flags = { listen, admin: "127.0.0.1:0", settleAfter: "0s", stateDir: "none" };
   const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, WEIR_VERSION);
   let stopped: Promise<void> | undefined;
   const stop = () => {
@@ -109,7 +109,7 @@ test("weir check exits with 0 for a healthy mesh with an agent", async () => {
       "--wait",
       "10s",
     );
-    expect(run.ids).toEqual(["no-state-directory"]);
+    expect(run.ids).toEqual([]);
     expect(run.exit).toBe(0);
   });
 });

@@ -110,7 +110,7 @@ test("a TLS server without tokens lists the same findings at /findings as weir c
   const run = await runWeirCheck(...asked);
   expect(page.of("certificate-expires-soon")).toMatch(/^server .*expires in [45]d/);
   expect(page.of("backups-only")).toMatch(/^orders /);
-  for (const id of ["backups-only", "single-instance", "no-state-directory", "no-agents"])
+  for (const id of ["backups-only", "single-instance", "no-agents"])
     expect([id, page.of(id)]).toEqual([id, run.of(id).replace(` --ca ${ca.path}`, "")]);
   expect(run.ids.filter((id) => id === "certificate-expires-soon")).toHaveLength(1);
 });

@@ -46,7 +46,12 @@ interface Replica {
 }
 
 async function aReplica(replicaId: string, nats: string): Promise<Replica> {
-  const context = { listen: await freeAddress(), admin: "127.0.0.1:0", settleAfter: "0s" };
+  const context = {
+    listen: await freeAddress(),
+    admin: "127.0.0.1:0",
+    settleAfter: "0s",
+    stateDir: "none",
+  };
   const flags = { ...context, replicaId, nats, cluster: "test" };
   const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
   onTestFinished(() => server.stop());

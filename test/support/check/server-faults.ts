@@ -53,12 +53,6 @@ export const SERVER_FAULT_CASES: readonly CheckFaultCase[] = [
     mends: /weir health/,
   },
   {
-    id: "no-state-directory",
-    change: withStateDirectory({ path: "" }),
-    says: /without a state directory/,
-    mends: /--state-dir/,
-  },
-  {
     id: "state-directory-unusable",
     change: withStateDirectory({ problem: "EACCES" }),
     says: /EACCES/,

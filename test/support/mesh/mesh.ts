@@ -20,7 +20,13 @@ export async function aControlPlaneServer(more: Readonly<Record<string, string>>
   stop(): Promise<void>;
 }> {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  const flags = { listen: await freeAddress(), admin: "127.0.0.1:0", settleAfter: "0s", ...more };
+  const flags = {
+    listen: await freeAddress(),
+    admin: "127.0.0.1:0",
+    settleAfter: "0s",
+    stateDir: "none",
+    ...more,
+  };
   const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
   let stopped: Promise<void> | undefined;
   const stop = () => {

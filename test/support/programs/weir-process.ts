@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { RunningProcess } from "../harness/running-process.ts";
+import { scratchFolder } from "../harness/scratch-folder.ts";
 import { ensureProgramBundle } from "./built-program.ts";
 
 /** The path of the `weir` command, bundled from the current sources. */
@@ -15,9 +16,10 @@ export class WeirProcess extends RunningProcess {
     args: readonly string[],
     {
       env = {},
-      cwd,
+      // A server keeps its state in its working directory, which must not be the checkout.
+      cwd = args[0] === "server" ? scratchFolder() : undefined,
       script = WEIR_BUNDLE_PATH,
-    }: { env?: Record<string, string>; cwd?: string; script?: string } = {},
+    }: { env?: Record<string, string>; cwd?: string | undefined; script?: string } = {},
   ) {
     super(process.execPath, [script, ...args], {
       ...(cwd === undefined ? {} : { cwd }),

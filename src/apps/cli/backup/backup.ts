@@ -11,6 +11,7 @@ import {
 import type { CliContext } from "../context.ts";
 import { EXIT, UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
+import { stateDirOf, stateDirOption } from "../state-dir-option.ts";
 import { printable } from "../table.ts";
 import type { CommandExitStatus } from "../verdict.ts";
 
@@ -59,9 +60,8 @@ export function defineBackup(
 export function defineRestore(command: Command, context: CliContext): void {
   addClientOptions(command)
     .argument("[dir]", "backup directory that `weir backup` created")
-    .option(
-      "--state-dir <dir>",
-      "new or empty state directory to restore into, before the server is started",
+    .addOption(
+      stateDirOption("new or empty state directory to restore into, before the server is started"),
     )
     .option(
       "--replica-id <id>",
@@ -75,10 +75,10 @@ export function defineRestore(command: Command, context: CliContext): void {
       const { stateDir, replicaId, toNats } = options;
       if (toNats && (folder ?? stateDir ?? replicaId) === undefined)
         return restoreToNats(context, options);
-      if (toNats || folder === undefined || stateDir === undefined) {
-        throw new UsageError("give either FOLDER and --state-dir, or --to-nats");
+      if (toNats || folder === undefined) {
+        throw new UsageError("give either FOLDER or --to-nats");
       }
-      return restoreFiles(context, options, folder, stateDir);
+      return restoreFiles(context, options, folder, stateDirOf(context, options));
     });
 }
 

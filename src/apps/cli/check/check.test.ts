@@ -274,7 +274,7 @@ test("weir check skips the rules for which an older server reports no data", asy
   };
   expect(await cli.run("check -o json")).toBe(0);
   expect(json().summary.notChecked).toEqual(
-    expect.arrayContaining(["limit-near", "heap-near-limit", "clock-offset", "no-state-directory"]),
+    expect.arrayContaining(["limit-near", "heap-near-limit", "clock-offset", "disk-nearly-full"]),
   );
 });
 

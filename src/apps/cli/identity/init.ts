@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { readJoinToken } from "../../../identity/core/token-text.ts";
 import { hostOf, withoutPort } from "../../../shared/core/host-port.ts";
 import { isName } from "../../../shared/core/names.ts";
@@ -16,6 +16,7 @@ import {
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
+import { stateDirOf, stateDirOption } from "../state-dir-option.ts";
 import { SERVER_UNIT_STATE_DIR } from "../systemd/core/unit-text.ts";
 import { printable } from "../table.ts";
 import { givenFlags } from "../unused-flags/commands.ts";
@@ -74,8 +75,8 @@ function freeFolder(
 
 export function defineInit(command: Command, context: CliContext): void {
   command
-    .requiredOption("--state-dir <dir>", "state directory of the first control plane replica")
-    .addOption(clusterOption(context))
+    .addOption(stateDirOption("state directory of the first control plane replica"))
+    .option("--cluster [name]", "create a cluster whose replicas run their own NATS servers")
     .option(
       "--advertise <host[:port]>",
       "address at which other replicas reach this replica; requires --cluster",
@@ -101,7 +102,8 @@ export function defineInit(command: Command, context: CliContext): void {
     "--trust-domain <name>",
     "SPIFFE trust domain, which is the host part of every identity (default: weir)",
   );
-  addOutputOption(command).action(async (options: InitOptions) => {
+  addOutputOption(command).action(async (given: Omit<InitOptions, "stateDir">) => {
+    const options = { ...given, stateDir: stateDirOf(context, command.opts()) };
     const { stateDir, trustDomain = "weir", name } = options;
     const local = await context.localIdentity();
     const cluster = clusterOf(options);
@@ -228,12 +230,6 @@ function clusterOf({ cluster, advertise, alone }: InitOptions): NewClusterOption
       `${quoteUntrusted(cluster)} is not a valid cluster name: use lowercase letters, digits and -`,
     );
   return { name: cluster === true ? undefined : cluster, advertise, isAlone: alone === true };
-}
-
-function clusterOption({ env }: CliContext): Option {
-  const stateDir = env["WEIR_STATE_DIR"] || DEFAULT_STATE_DIR;
-  const help = `create a cluster whose replicas run their own NATS servers; --state-dir then defaults to WEIR_STATE_DIR or ${DEFAULT_STATE_DIR}`;
-  return new Option("--cluster [name]", help).implies({ stateDir });
 }
 
 function checkInit(options: InitOptions, isInitialised: boolean): void {

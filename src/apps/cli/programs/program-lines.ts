@@ -7,6 +7,7 @@ export interface ServerAddresses {
   readonly adminAddress: string;
   readonly compatListeners: CompatListenerAddresses;
   readonly isInitialised?: boolean;
+  readonly stateDir?: string | undefined;
   readonly isTls: boolean;
 }
 
@@ -27,6 +28,7 @@ export function serverBanner(addresses: ServerAddresses): string[] {
     `health, metrics   ${urlScheme(addresses)}://${adminAddress}`,
     `dashboard         ${urlScheme(addresses)}://${adminAddress}/`,
     ...compatListenerLines(addresses).map(([title, url]) => `${title.padEnd(18)}${url}`),
+    `state directory   ${addresses.stateDir ?? "none"}`,
     "",
     "Try next, in another terminal:",
     ...(addresses.isInitialised === true ? joinLines(grpcAddress) : firstSteps(grpcAddress, isTls)),

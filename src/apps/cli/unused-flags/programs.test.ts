@@ -20,8 +20,6 @@ test.each<[string, string, Record<string, string>?]>([
   [`${HTTPS} --redirect`, "--redirect"],
   [`${HTTPS} --no-redirect`, ""],
   [`${HTTPS} --redirect --http 127.0.0.1:2`, ""],
-  ["server --registry-hosts a", "--registry-hosts"],
-  ["server --registry-hosts a --nacos-http 127.0.0.1:1", ""],
   ["kubernetes --pod-control-plane a:1", "--pod-control-plane"],
   ["kubernetes --pod-control-plane a:1 --gateway-api", ""],
   ["kubernetes --image weir", "--image"],

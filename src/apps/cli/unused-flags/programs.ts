@@ -77,12 +77,6 @@ const RULES: readonly UnusedFlagRule<ProgramFacts>[] = [
     why: "without --http",
   },
   {
-    flags: ["--registry-hosts"],
-    // A state directory may hold a CA, which adds these names to the replica's certificate.
-    when: ({ has }) => !has("consul", "eureka", "nacosHttp", "stateDir"),
-    why: "without --consul, --eureka or --nacos-http",
-  },
-  {
     flags: ["--image", "--pod-control-plane"],
     when: ({ has }) => !has("webhook", "gatewayApi"),
     why: "without --webhook or --gateway-api",

@@ -118,7 +118,17 @@ export class LocalStore implements ResourceStore {
   }
 }
 
-/** Resources of a server without a state directory; they are lost when the process ends. */
+/** The empty store of a server that could not create its state directory. */
+export function unwritableStore(clock: Clock, refusal: MeshError): ResourceStore {
+  return new LocalStore({
+    clock,
+    saved: { identity: clock.wallMs(), revisions: [] },
+    state: { kind: "memory", where: "", isWritable: false, problem: refusal.message, note: "" },
+    persist: () => Promise.reject(refusal),
+  });
+}
+
+/** Resources of a server that was told to keep nothing; they are lost when the process ends. */
 export function memoryStore(clock: Clock): ResourceStore {
   const note =
     "the server keeps no state: this is lost at its next start; give it a --state-dir to keep it";

@@ -12,7 +12,7 @@ import type {
   ValueSigner,
 } from "../resource-store.ts";
 import { encodeResourceFile, lastGoodCopyAt, openFileStore } from "./file-store.ts";
-import { memoryStore } from "./local-store.ts";
+import { memoryStore, unwritableStore } from "./local-store.ts";
 import { NatsStore } from "./nats-store.ts";
 
 /** The resource file of a single server. The name dates from release 0.1, as does that of `COPY_FILE`. */
@@ -23,6 +23,8 @@ const COPY_FILE = "policies-last-good";
 
 export interface StoreOptions {
   readonly stateDir: string | undefined;
+  /** The error for every write to a single server that could not create its state directory. */
+  readonly refusal?: MeshError | undefined;
   /** The cluster's store; `undefined` for a single server. */
   readonly cluster?: Omit<KvBucketOptions, "clock"> & { readonly signer?: ValueSigner | undefined };
   readonly clock: Clock;
@@ -40,6 +42,7 @@ export interface StoreOptions {
  */
 export function openResourceStore({
   stateDir,
+  refusal,
   cluster,
   clock,
   log,
@@ -53,6 +56,7 @@ export function openResourceStore({
     return new NatsStore({ ...cluster, lastGood, clock, log });
   }
   if (copy !== undefined && existsSync(copy)) throw alsoCluster(copy);
+  if (refusal !== undefined) return unwritableStore(clock, refusal);
   const store = own === undefined ? memoryStore(clock) : openFileStore(own, clock);
   if (store.state.problem !== "") log.error({}, store.state.problem);
   return store;
