@@ -8,40 +8,59 @@ import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
 
-test("a pod annotated with weir.mesh/while-selected gets no traffic while its Service does not select it", async () => {
+async function aFixture(spec: object | undefined) {
   const server = await aFakeApiServer();
-  const putPod = (name: string, color: string, annotations: Record<string, string>) =>
+  const putPod = (name: string, color: string, whileSelected?: string) =>
     server.put(POD_KIND, {
       metadata: {
         namespace: "shop",
         name,
         labels: { "weir.mesh/agent": "true", color },
-        annotations: { "weir.mesh/service": "site", ...annotations },
+        annotations: { "weir.mesh/service": "site", "weir.mesh/while-selected": whileSelected },
       },
       spec: { containers: [] },
     }).metadata as { uid?: string };
-  const select = (color: string) =>
-    server.put(SERVICE_KIND, {
-      metadata: { namespace: "shop", name: "site" },
-      spec: { selector: { color } },
-    });
-  const follows = { "weir.mesh/while-selected": "true" };
-  const pods = [putPod("follows", "blue", follows), putPod("named", "blue", {})];
-  select("blue");
+  const putService = (spec: object) =>
+    server.put(SERVICE_KIND, { metadata: { namespace: "shop", name: "site" }, spec });
+  const pods = [
+    putPod("named", "blue"),
+    putPod("inferred", "blue", "true"),
+    putPod("exempt", "blue", "false"),
+  ];
+  if (spec !== undefined) putService(spec);
   const states = new PodStates(server.client(), systemClock, tcpProber);
   onTestFinished(() => states.stop());
   const ask = ({ uid = "" }, known?: Parameters<PodStates["next"]>[1]) =>
     states.next(holderOfPod("shop/default", uid), known, new AbortController().signal);
   const all = async () =>
     (await Promise.all(pods.map((pod) => ask(pod)))).map((one) => one.current && one.state);
-  await waitUntil(async () => expect(await all()).toEqual(["ready", "ready"]));
+  await waitUntil(async () => expect(await all()).not.toContain(false));
+  return { pods, putPod, putService, ask, all };
+}
 
-  const waiting = ask(pods[0] ?? {}, await ask(pods[0] ?? {}));
-  select("green");
+test("a pod gets no traffic while its Service does not select it, unless it opts out", async () => {
+  const { pods, putPod, putService, ask, all } = await aFixture({ selector: { color: "blue" } });
+  expect(await all()).toEqual(["ready", "ready", "ready"]);
+
+  const waiting = ask(pods[1] ?? {}, await ask(pods[1] ?? {}));
+  putService({ selector: { color: "green" } });
   expect((await waiting).detail).toBe("the Service site does not select the pod");
-  expect(await all()).toEqual(["unselected", "ready"]);
-  select("blue");
-  await waitUntil(async () => expect(await all()).toEqual(["ready", "ready"]));
-  putPod("follows", "quarantine", follows);
-  await waitUntil(async () => expect(await all()).toEqual(["unselected", "ready"]));
+  expect(await all()).toEqual(["unselected", "unselected", "ready"]);
+  putService({ selector: { color: "blue" } });
+  await waitUntil(async () => expect(await all()).toEqual(["ready", "ready", "ready"]));
+  putPod("named", "quarantine");
+  await waitUntil(async () => expect(await all()).toEqual(["unselected", "ready", "ready"]));
+});
+
+test.each([
+  ["no Service", undefined, ["ready", "ready", "ready"]],
+  ["a Service without a selector, as for an export", {}, ["ready", "unselected", "ready"]],
+  [
+    "an ExternalName Service",
+    { type: "ExternalName", externalName: "site.example" },
+    ["unselected", "unselected", "ready"],
+  ],
+])("the states of a named, an inferred and an exempt pod with %s", async (_, spec, expected) => {
+  const { all } = await aFixture(spec);
+  expect(await all()).toEqual(expected);
 });

@@ -6,10 +6,7 @@ export const SERVICE_KIND: KubernetesKind = {
   plural: "services",
 };
 
-/**
- * A pod annotation: with `"true"`, the pod gets requests only while the Kubernetes Service of the same name as its mesh
- * service selects it.
- */
+/** A pod annotation that overrides the default of `excludesPod`. */
 export const WHILE_SELECTED_ANNOTATION = "weir.mesh/while-selected";
 
 export interface ServiceSelector {
@@ -24,4 +21,20 @@ export function selectsPod(
   const wanted = Object.entries(selector ?? {});
   const isMatch = wanted.length > 0 && wanted.every(([key, value]) => labels[key] === value);
   return isMatch && type !== "ExternalName";
+}
+
+/**
+ * Whether the Service with the name of a pod's mesh service keeps requests away from that pod. By default, a Service
+ * without a selector does not, because the controller creates such a Service to export the service's machines.
+ * @param whileSelected the value of the pod's `WHILE_SELECTED_ANNOTATION`
+ */
+export function excludesPod(
+  service: ServiceSelector,
+  labels: Readonly<Record<string, string>>,
+  whileSelected: string | undefined,
+): boolean {
+  const namesBackends =
+    service.type === "ExternalName" || Object.keys(service.selector ?? {}).length > 0;
+  const isFollowed = whileSelected === undefined ? namesBackends : whileSelected !== "false";
+  return isFollowed && !selectsPod(service, labels);
 }

@@ -61,8 +61,7 @@ export const TRAFFIC_FIELDS: readonly TrafficField[] = [
     kind: "Service",
     fields: ["selector"],
     outcome: "Kept",
-    effect:
-      "A pod with an explicit `service` annotation also needs `while-selected`. Calls to a pod's other Services are left to Kubernetes, with a warning at injection.",
+    effect: "Calls to a pod's other Services are left to Kubernetes, with a warning at injection.",
   },
   {
     kind: "Service",

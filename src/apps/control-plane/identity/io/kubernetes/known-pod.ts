@@ -27,7 +27,7 @@ export interface KnownPod extends PolicedPod {
   readonly readiness: ReturnType<typeof readinessOfPod>;
   /** The service that the pod registers; `""` for none. */
   readonly service: string;
-  readonly followsSelector: boolean;
+  readonly whileSelected: string | undefined;
 }
 
 interface ServicePort {
@@ -65,7 +65,7 @@ export function knownPod(pod: RunningPod): KnownPod {
     ip: pod.status?.podIP ?? "",
     readiness: readinessOfPod(pod),
     service: annotations[SERVICE_ANNOTATION] ?? "",
-    followsSelector: annotations[WHILE_SELECTED_ANNOTATION] === "true",
+    whileSelected: annotations[WHILE_SELECTED_ANNOTATION],
     isAgentReady:
       pod.status?.initContainerStatuses?.some(
         ({ name, ready }) => name === AGENT_CONTAINER && ready,

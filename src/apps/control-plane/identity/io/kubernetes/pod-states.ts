@@ -13,7 +13,7 @@ import {
   type PodReadiness,
   withoutVerdict,
 } from "../../../../../shared/kubernetes/core/pod-readiness.ts";
-import { selectsPod } from "../../../../../shared/kubernetes/core/service-selector.ts";
+import { excludesPod, selectsPod } from "../../../../../shared/kubernetes/core/service-selector.ts";
 import type {
   FollowedObjects,
   KubernetesApi,
@@ -180,8 +180,9 @@ function verdictOn(
       state: UNSELECTED_CONDITION,
       detail: `the Service ${pod.service} does not select the pod`,
     };
+    const isExcluded = service !== undefined && excludesPod(service, pod.labels, pod.whileSelected);
     return {
-      ...(service && pod.followsSelector ? unselected : pod.readiness),
+      ...(isExcluded ? unselected : pod.readiness),
       placement: { zone, node, labels: new Map() },
     };
   }
