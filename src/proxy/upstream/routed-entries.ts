@@ -1,8 +1,6 @@
+import { MAX_HOPS } from "../../routing/core/decide.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
 import type { ServiceEntry, ServiceTable } from "./service-table.ts";
-
-/** A service's rules may refer to a second service, whose rules may refer to a third. */
-const MAX_HOPS = 2;
 
 /** Watches a service, the services that its rules refer to, and their standby groups. */
 export class RoutedServiceWatcher {

@@ -53,14 +53,16 @@ export interface RoutingDecision extends RoutedTarget {
 }
 
 /** How often a request may be forwarded to another service. */
-const MAX_HOPS = 2;
+export const MAX_HOPS = 8;
 
-/** After the last hop, nothing would apply the guards and the traffic split of a further service. */
-const NO_FORWARDING: Forwarding = { isForbidden: true };
+/** From this hop on, only a service's own backends replace an empty one. Judging further services takes exponential time. */
+const LAST_HOP_OF_FALLBACKS = 2;
+
+const NO_FALLBACK_SERVICES: Forwarding = { isForbidden: true };
 
 /**
- * Routes a request by a service's rules. If the backend is another service, that service's rules apply too, but only
- * for one hop, so that rules cannot loop. If the backend is a subset of another service, only its rollout applies.
+ * Routes a request by a service's rules. If the backend is another service, that service's rules apply too, but no rule
+ * applies twice, so that rules cannot loop. If the backend is a subset of another service, only its rollout applies.
  * The guards of every service on the way apply in all cases.
  * @param target `undefined` for a TCP connection, to which only the Route's top-level backends apply
  */
@@ -88,27 +90,52 @@ function followRules<Request extends RouteRequest>(
   facts: RoutingContext<Request>,
 ): RoutingDecision {
   let decision = decideOne(rules, request, target, facts, undefined, 0);
-  for (let hop = 1; hop <= MAX_HOPS && decision.redirect === undefined; hop++) {
-    const { subset } = decision.backend;
+  for (let hop = 1; decision.redirect === undefined; hop++) {
     const theirs = rulesOfOtherService(decision, facts);
-    if (target && theirs?.isGuarded === true && (subset !== undefined || hop === MAX_HOPS)) {
-      decision = withEntryCheck(decision, checkEntry(theirs, request, decision, facts));
-      if (decision.backend.status !== undefined) break;
+    if (theirs === undefined) break;
+    if (hop > MAX_HOPS) {
+      const why = `The Routes forward the request more than ${MAX_HOPS} times`;
+      return { ...decision, backend: { ...statusBackend(decision.rules.service, 508), why } };
     }
-    const next = subset === undefined ? theirs : theirs?.within(subset);
-    if (next === undefined) break;
-    decision = decideOne(next, request, targetAt(hop, target, decision), facts, decision, hop);
+    decision = enterService(theirs, request, target !== undefined, facts, decision, hop);
+    if (decision.rules.service !== theirs.service) break;
   }
   return decision;
 }
 
-/** A destination's rules apply only at the first hop, and never to a TCP connection. */
-function targetAt(
+/** @returns a decision of the forwarding service, if the destination refuses the request or has nothing to decide */
+function enterService<Request extends RouteRequest>(
+  rules: ServiceRules,
+  request: Request,
+  hasPath: boolean,
+  facts: RoutingContext<Request>,
+  forwarded: RoutingDecision,
   hop: number,
-  original: RoutedTarget | undefined,
-  forwarded: RoutedTarget,
-): RoutedTarget | undefined {
-  return original !== undefined && hop === 1 ? forwarded : undefined;
+): RoutingDecision {
+  const { subset } = forwarded.backend;
+  if (hasPath && subset === undefined && !repeatsRule(rules, request, forwarded, facts))
+    return decideOne(rules, request, forwarded, facts, forwarded, hop);
+  const checked =
+    hasPath && rules.isGuarded
+      ? withEntryCheck(forwarded, checkEntry(rules, request, forwarded, facts))
+      : forwarded;
+  const next = subset === undefined ? rules : rules.within(subset);
+  if (next === undefined || checked.backend.status !== undefined) return checked;
+  return decideOne(next, request, undefined, facts, checked, hop);
+}
+
+/** Whether a request that returns to a service matches a rule that has already forwarded it. */
+function repeatsRule<Request extends RouteRequest>(
+  rules: ServiceRules,
+  request: Request,
+  forwarded: RoutingDecision,
+  facts: RoutingContext<Request>,
+): boolean {
+  for (let step = forwarded.earlier; step !== undefined; step = step.earlier) {
+    if (step.rules !== rules) continue;
+    if (step.rule === chooseRule(rules, request, forwarded, facts).match?.target) return true;
+  }
+  return false;
 }
 
 function rulesOfOtherService<Request>(
@@ -239,9 +266,9 @@ function forwardingOf<Request extends RouteRequest>(
   facts: RoutingContext<Request>,
   hop: number,
 ): Forwarding | undefined {
-  if (hop === MAX_HOPS) return NO_FORWARDING;
+  if (hop >= LAST_HOP_OF_FALLBACKS) return NO_FALLBACK_SERVICES;
   if (split.fallbacks.length === 0) return undefined;
-  const next = target && targetAt(hop + 1, target, { ...target, path });
+  const next = target && { ...target, path };
   const canServe = (one: Backend): boolean => {
     const theirs = one.service === service || one.subset ? undefined : facts.rulesOf(one.service);
     if (theirs === undefined) return facts.canServe(one);
@@ -261,6 +288,12 @@ function mergeHandling(first: RequestHandling, second: RequestHandling): Request
     changes: combineMessageChanges(first.changes, second.changes),
     mirror: second.mirror ?? first.mirror,
     fault: second.fault ?? first.fault,
-    filters: mergeFilterLists(first.filters, second.filters),
+    // A request that returns to a service has passed that service's guards before.
+    filters: mergeFilterLists(
+      first.filters,
+      first.filters
+        ? second.filters?.filter((use) => !first.filters?.includes(use))
+        : second.filters,
+    ),
   };
 }

@@ -38,7 +38,7 @@ export interface EntryCheck {
   readonly refusal: Backend | undefined;
 }
 
-/** Applies a service's guards and guarded rules to a request that comes through a subset, a mirror or a second hop. */
+/** Applies a service's guards and guarded rules to a request that comes through a subset, a mirror or a loop. */
 export function checkEntry<Request extends RouteRequest>(
   rules: ServiceRules,
   request: Request,

@@ -76,8 +76,7 @@ function routesOf(layout: Layout, jwt: object): Record<string, object> {
 
 /** Predicts the path at which `app` would receive a request, without using the routing code. */
 function pathAtApp(layout: Layout, path: string): string {
-  const followsRulesOfApp =
-    layout.link !== "mirror" && !layout.hasSubset && !layout.hasRouteBetween;
+  const followsRulesOfApp = layout.link !== "mirror" && !layout.hasSubset;
   const isRewritten =
     layout.rewriter === "edge" ||
     (layout.rewriter === "app" && layout.protection === "guard" && followsRulesOfApp);

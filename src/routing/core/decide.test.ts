@@ -1,0 +1,93 @@
+import { expect, test } from "vitest";
+import { serviceKey } from "../../shared/core/names.ts";
+import { decideRoute, MAX_HOPS, type RoutingDecision } from "./decide.ts";
+import type { RouteSpec } from "./route-spec.ts";
+import { compileRules } from "./service-rules.ts";
+
+const PARSERS = { regExp: (source: string) => new RegExp(source), durationMs: Number };
+
+/** Routes a request of the tenant `a` that calls the service `v0`. */
+function decide(routes: Record<string, RouteSpec>, path = "/"): RoutingDecision {
+  const all = Object.entries(routes).map(([name, route]) =>
+    compileRules(serviceKey("default", name), route, undefined, PARSERS),
+  );
+  const called = all.find(({ service }) => service === "default/v0");
+  if (called === undefined) throw new Error("v0 has no Route");
+  const header = (name: string): string => (name === "x-tenant" ? "a" : "");
+  return decideRoute(
+    called,
+    { method: "POST", host: "shop.test", header },
+    { path, strippedPrefix: "" },
+    {
+      caller: () => "",
+      appliesFilters: () => true,
+      random: () => 0,
+      rulesOf: (key) => all.find(({ service }) => service === key),
+      canServe: () => true,
+      stickyKey: () => "",
+    },
+  );
+}
+
+/** Returns virtual names that forward a request `hops` times, the last time to `orders`. */
+function chain(hops: number): Record<string, RouteSpec> {
+  return Object.fromEntries(
+    Array.from({ length: hops }, (_, i) => {
+      const service = i + 1 === hops ? "orders" : `v${i + 1}`;
+      return [`v${i}`, { rules: [{ backends: [{ service }] }] }];
+    }),
+  );
+}
+
+const GUARDS = [{ networks: { allow: [] } }];
+
+const ORDERS: RouteSpec = {
+  guards: GUARDS,
+  rules: [
+    {
+      matches: [{ path: { prefix: "/new" }, headers: { "x-tenant": { exact: "a" } } }],
+      rewrite: { prefix: "/a" },
+      timeout: "700",
+      backends: [{ subset: { tenant: "a" } }],
+    },
+  ],
+};
+
+test.each([1, 2, 3, MAX_HOPS])(
+  "after %i forwards, a service's rule and guard apply once",
+  (hops) => {
+    const { backend, path, handling } = decide({ ...chain(hops), orders: ORDERS }, "/new/7");
+    expect([backend.service, backend.subset?.labels]).toEqual(["default/orders", { tenant: "a" }]);
+    expect([path, handling.timeoutMs, handling.filters?.length]).toEqual(["/a/7", 700, 1]);
+  },
+);
+
+test("a request that is forwarded too often fails, and the response names the cause", () => {
+  const { backend } = decide({ ...chain(MAX_HOPS + 1), orders: ORDERS });
+  expect(backend).toMatchObject({ status: 508, why: expect.stringContaining("forward") });
+});
+
+test("a request that returns to a rule that it has passed goes to the top-level backends", () => {
+  const { backend, rule, handling } = decide({
+    v0: { guards: GUARDS, rules: [{ backends: [{ service: "v1" }] }] },
+    v1: { rules: [{ backends: [{ service: "v0" }] }] },
+  });
+  expect([backend.service, backend.status, rule.name]).toEqual([
+    "default/v0",
+    undefined,
+    "default",
+  ]);
+  expect(handling.filters).toHaveLength(1);
+});
+
+test("a request that returns to a service with another path follows the rule for that path", () => {
+  const old = { matches: [{ path: { prefix: "/old" } }], backends: [{ service: "v1" }] };
+  const { backend, handling } = decide(
+    {
+      v0: { ...ORDERS, rules: [old, ...(ORDERS.rules ?? [])] },
+      v1: { rules: [{ rewrite: { path: "/new" }, backends: [{ service: "v0" }] }] },
+    },
+    "/old",
+  );
+  expect([backend.subset?.labels, handling.filters?.length]).toEqual([{ tenant: "a" }, 1]);
+});
