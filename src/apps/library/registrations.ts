@@ -68,6 +68,7 @@ export class OwnRegistrations {
         registration.local = served.local;
       }
       if (this.#isClosed) throw closedEarly(key);
+      if (shared !== undefined) registration.local = shared.continuing(registration.local);
       await abortable(this.#registered(registration), signal);
       shared?.registered(registration, served?.local.instance.ports);
       return registration;

@@ -127,6 +127,32 @@ test.each(["dead", "hanging"] as const)(
   },
 );
 
+test("an operator's drain outlasts the replacement of every worker, until an undrain", async () => {
+  const { api, machine, worker, listed, shows } = await aCluster();
+  const old = [await worker(), await worker()];
+  await api.registry.drain({ lease: LEASE, deadlineMs: 0 });
+  for (const { pid } of old) {
+    machine.dead.add(pid);
+    const next = await worker();
+    expect(await listed()).toMatchObject({ state: "draining", pid: next.pid });
+  }
+  await api.registry.undrain({ lease: LEASE });
+  const last = await worker();
+  await shows({ state: "healthy", pid: last.pid });
+});
+
+test.each(["stopped", "died"])("an operator's drain ends when all workers have %s", async (end) => {
+  const { api, machine, worker, listed } = await aCluster();
+  const old = [await worker(), await worker()];
+  await api.registry.drain({ lease: LEASE, deadlineMs: 0 });
+  for (const one of old) {
+    if (end === "died") machine.dead.add(one.pid);
+    else await one.close();
+  }
+  await Promise.all([worker(), worker()]);
+  expect(await listed()).toMatchObject({ state: "healthy" });
+});
+
 test("a worker keeps the instance when the holder exits while the disk is full", async () => {
   const { machine, disk, worker, listed, shows } = await aCluster();
   const [older, newer] = [await worker(), await worker()];

@@ -37,8 +37,8 @@ interface OwnRegistration {
 }
 
 /**
- * One worker's part in an instance that several workers share. Each new worker registers in turn, as any new process
- * does. The others stand by with a copy of its registration, and one of them continues it when that worker is gone.
+ * One worker's part in an instance that several workers share. Each new worker registers in turn. The others
+ * stand by with a copy of its registration, and one of them continues it when that worker is gone.
  */
 export class SharedInstance {
   readonly #parts: SharedInstanceParts;
@@ -61,6 +61,15 @@ export class SharedInstance {
 
   get mayRegister(): boolean {
     return this.#group.holder === this.#parts.id || this.#isStoreBroken;
+  }
+
+  /**
+   * Returns the instance as a joining worker registers it. A worker that joins serving workers is no restart, so it
+   * reports the instance as older than any operator's drain, and the control plane continues that drain.
+   */
+  continuing(local: LocalInstance): LocalInstance {
+    const isRunning = this.#group.workers.some(({ phase }) => phase === "serving");
+    return isRunning ? { ...local, startedAtWallMs: 0 } : local;
   }
 
   /** The inbound ports that other workers have open. */
