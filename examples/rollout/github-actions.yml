@@ -8,7 +8,8 @@ concurrency: rollout-orders
 env:
   WEIR_SERVER: weir.example.com:7400
   SERVICE: orders
-  VERSION: build-${{ github.run_number }}
+  # A re-run keeps its run number. The attempt gives its build a label of its own, and so a gradual rollout.
+  VERSION: build-${{ github.run_number }}-${{ github.run_attempt }}
   STEPS: 1,10,50,100
   STEP_TIME: 1m
 jobs:

@@ -58,7 +58,8 @@ function Rollout({ rollout }: { rollout: NonNullable<Page["rollout"]> }) {
   const { to, state, detail, steps, step, waitsFor, isStalled, isOver } = rollout;
   const percent = rollout.servedPercent ?? rollout.percent;
   const versions = Object.entries({ New: rollout.newVersion, Old: rollout.oldVersion });
-  const isTrouble = isStalled || state === "rolled-back" || percent > rollout.percent;
+  const isTrouble =
+    isStalled || state === "rolled-back" || state === "failing" || percent > rollout.percent;
   return h("section", { class: "routes" }, [
     h("h2", {}, ["Rollout to ", h("code", {}, to)]),
     h("p", {}, [

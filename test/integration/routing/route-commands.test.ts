@@ -1,6 +1,7 @@
 import { execFile } from "node:child_process";
 import { chmodSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { readExamplePipelines } from "../../support/docs/example-pipelines.ts";
@@ -118,7 +119,7 @@ test("commands that name a release neither report nor change another one", async
   });
   await mesh.instance("v3");
   await run("start v3");
-  expect((await run("status v2 --wait")).exit).toBe(0);
+  expect((await run("status v2 --deadline 1s")).exit).toBe(0);
   expect((await run("abort v2")).exit).toBe(6);
   expect((await run("promote v3 --wait")).exit).toBe(0);
   expect(await run("status v2 --wait")).toMatchObject({
@@ -127,6 +128,38 @@ test("commands that name a release neither report nor change another one", async
   });
   expect((await run("abort v2 --wait")).exit).toBe(0);
   expect((await run("status v3")).out).toContain("promoted");
+});
+
+test("a re-run succeeds and changes nothing, unless a broken instance registers under its label", async () => {
+  const { mesh, terminal } = await anOperator();
+  const run = (words: string) => terminal.run(`rollout ${words} orders --to version=v2`);
+  const stored = async () => (await terminal.run("get rollout orders")).out;
+  await run("start");
+  await run("promote --wait");
+  const promoted = await stored();
+  expect((await run("start")).exit).toBe(0);
+  expect(await run("status --deadline 1s")).toMatchObject({
+    exit: 0,
+    out: expect.stringContaining("promoted"),
+    err: expect.stringContaining("watching for newly deployed instances"),
+  });
+  expect(await stored()).toBe(promoted);
+
+  const waited = run("status --wait");
+  const library = await aMesh(mesh.address, { subscribe: ["orders"] });
+  const pick = async () => {
+    const picked = await library.pick("orders");
+    picked.end(picked.id === "v2-broken" ? "failure" : "success");
+    return picked.id;
+  };
+  const timer = setInterval(() => void countResults(20, pick).catch(() => undefined), 50);
+  onTestFinished(() => clearInterval(timer));
+  await delay(2_000);
+  await mesh.instance("v2-broken");
+  expect(await waited).toMatchObject({
+    exit: 1,
+    out: expect.stringMatching(/failing.*\nthe instance v2-broken started after the verdict/),
+  });
 });
 
 test("the Jenkins and GitHub Actions examples promote a good version and remove a bad version", async () => {

@@ -30,6 +30,7 @@ export class ReleaseWatch {
   readonly #clock: CliContext["clock"];
   readonly #name: GetRolloutRequest;
   readonly #deadlineAtMs: number | undefined;
+  #deployEndMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     api: ControlPlaneApi["rollouts"],
@@ -92,6 +93,20 @@ export class ReleaseWatch {
     }
   }
 
+  /**
+   * Makes `follow` look out for the instances of a repeated deploy, if the release had succeeded before this command.
+   * @returns a message for the user, or `undefined` if there is nothing to look out for
+   */
+  expectDeploy({ to, isOver, deployWaitMs }: RolloutStatus): string | undefined {
+    if (deployWaitMs === undefined) return undefined;
+    const nowMs = this.#clock.nowMs();
+    this.#deployEndMs = Math.min(nowMs + deployWaitMs, this.#deadlineAtMs ?? Infinity);
+    const seconds = Math.round((this.#deployEndMs - nowMs) / 1_000);
+    return isOver
+      ? `the rollout to ${to} had already finished; watching for newly deployed instances for ${seconds} s`
+      : undefined;
+  }
+
   /** Polls the rollout until it ends. @returns the last status, and in `problem` why polling stopped early, or `""` */
   async follow(
     first: RolloutStatus,
@@ -104,6 +119,8 @@ export class ReleaseWatch {
       const status = await this.#next(first);
       show(status);
       const obstacle = obstacleOf(status, wanted);
+      const mayChange = wanted.includes(status.state) && clock.nowMs() < this.#deployEndMs;
+      if (obstacle === undefined && mayChange) continue;
       if (obstacle === undefined) return { status, problem: "" };
       endMs = Math.min(endMs, clock.nowMs() + obstacle.limitMs);
       if (clock.nowMs() >= endMs) return { status, problem: obstacle.why };
@@ -149,8 +166,12 @@ function obstacleOf(
   const { namespace, service, state, to, isStalled } = status;
   if (!status.isOver && !wanted.includes(state)) {
     const why = isStalled ? "the step is stalled" : "the deadline has passed";
+    const next =
+      state === "verifying"
+        ? `send test requests to the new instances, or accept them with \`weir rollout promote ${namespace}/${service}\``
+        : `the rollout goes on until \`weir rollout abort ${namespace}/${service}\` or a verdict`;
     return {
-      why: `${why}; the rollout goes on until \`weir rollout abort ${namespace}/${service}\` or a verdict`,
+      why: `${why}; ${next}`,
       limitMs: isStalled ? 0 : Number.POSITIVE_INFINITY,
     };
   }

@@ -106,7 +106,18 @@ async function showStatus(
         `reporting the rollout to ${first.to}, which had already finished; to wait for another version, name it with --to`,
       ),
     );
+  if (options.to) expectDeploy(run, release, options, first);
   await report(run, release, options, first, LIVE);
+}
+
+function expectDeploy(
+  { context }: Run,
+  release: ReleaseWatch,
+  { wait }: WaitOptions,
+  first: RolloutStatus | undefined,
+): void {
+  const message = wait && first ? release.expectDeploy(first) : undefined;
+  if (message !== undefined) context.terminal.say(printable(message));
 }
 
 function watchOf(
@@ -174,7 +185,9 @@ function defineStart(command: Command, run: Run): void {
           stepTimeout: durationOf(options.stepTimeout),
           requestId: context.newId(),
         });
-        await report(run, watchOf(context, api, text, options), options, response.rollout, LIVE);
+        const release = watchOf(context, api, text, options);
+        expectDeploy(run, release, options, response.rollout);
+        await report(run, release, options, response.rollout, LIVE);
       }),
     );
 }

@@ -28,6 +28,7 @@ import type { RolloutService } from "./rollout-service.ts";
 import {
   buildRolloutStatus,
   statusOfEarlierRelease,
+  statusOfPresentInstances,
   statusWithPendingAgents,
 } from "./rollout-status.ts";
 import { rolloutWarnings, type WarningSources } from "./rollout-warnings.ts";
@@ -80,6 +81,7 @@ export function rolloutAccess(parts: Parts): RolloutService {
             (one) => one.startedAtMs === spec.startedAtMs && !isRolloutFinished(one),
           ),
           whyOverruled: rollouts.whyOverruled(service, spec.to),
+          hasLateInstances: rollouts.lateVerdictOn(service, spec.to, spec.state) !== undefined,
         });
         if (typeof next === "string") throw conflict(next);
         return next;
@@ -91,15 +93,20 @@ export function rolloutAccess(parts: Parts): RolloutService {
       if (rollout === undefined) throw noRollout(parts, service);
       if (to !== undefined && !isReleaseOf(rollout.spec, to))
         return earlierStatus(parts, service, rollout.spec, to);
-      const exceptions = rolloutWarnings(parts, caller, service, rollout.spec);
-      return { ...(await statusWithPendingAgents(service, rollout, rollouts)), exceptions };
+      const { spec } = rollout;
+      const exceptions = rolloutWarnings(parts, caller, service, spec);
+      const status = await statusWithPendingAgents(service, rollout, rollouts);
+      return statusOfPresentInstances({ ...status, exceptions }, service, spec.to, rollouts);
     },
     list(caller, namespace) {
       guard.allowAll(caller, "list", namespace);
       return [...rollouts.followed]
         .filter(([key]) => namespace === "" || key.startsWith(serviceKey(namespace, "")))
         .sort(([a], [b]) => (a < b ? -1 : 1))
-        .map(([key, rollout]) => buildRolloutStatus(key, rollout, rollouts));
+        .map(([key, rollout]) => {
+          const status = buildRolloutStatus(key, rollout, rollouts);
+          return statusOfPresentInstances(status, key, rollout.spec.to, rollouts);
+        });
     },
   };
 }
@@ -128,7 +135,8 @@ async function write(
   const rollout = isKnown ? known : new FollowedRollout(spec, rollouts.clock.nowMs());
   if (!isKnown) rollout.poll(rollouts.endpointsOf(service), rollouts.clock.nowMs());
   const exceptions = rolloutWarnings(parts, caller, service, spec);
-  return { ...buildRolloutStatus(service, rollout, rollouts), exceptions };
+  const status = { ...buildRolloutStatus(service, rollout, rollouts), exceptions };
+  return isKnown ? statusOfPresentInstances(status, service, spec.to, rollouts) : status;
 }
 
 function describeRepeatedStart(spec: RolloutSpec, given: PartialRolloutSettings): string {
@@ -147,7 +155,7 @@ function earlierStatus(
   const earlier = findEarlierRelease(to, latest, history, rollouts.endpointsOf(service));
   if (earlier === undefined)
     throw new MeshError("RESOURCE_NOT_FOUND", notLatest(service, latest, to));
-  return statusOfEarlierRelease(service, earlier);
+  return statusOfPresentInstances(statusOfEarlierRelease(service, earlier), service, to, rollouts);
 }
 
 /** Returns the service's stored rollout states, newest first. */

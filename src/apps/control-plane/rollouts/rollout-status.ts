@@ -4,12 +4,14 @@ import type {
   VersionFigures,
 } from "../../../gen/weir/v1/route.ts";
 import { labelsText } from "../../../routing/core/label-subset.ts";
+import type { Labels } from "../../../routing/core/route-spec.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { EarlierRelease } from "./core/releases.ts";
 import { canRollBack, compareStepTraffic, failsTooOften, lacksEvidence } from "./core/rollout.ts";
 import { isFirstRelease, isPromotedOrAdopted, isRolloutFinished } from "./core/rollout-spec.ts";
 import {
   countSuccesses,
+  mostlyFails,
   NO_SAMPLE,
   quantileMs,
   type RequestSample,
@@ -18,7 +20,7 @@ import {
 import { patienceMs } from "./core/step-fit.ts";
 import type { VersionComparison } from "./core/step-traffic.ts";
 import { canCarry } from "./core/version-instances.ts";
-import { hasHealthyInstance, instancesInRole } from "./core/versions.ts";
+import { hasHealthyInstance, instancesInRole, instancesWithLabels } from "./core/versions.ts";
 import type { FollowedRollout } from "./followed-rollout.ts";
 import { describeProgress, describeRetiredInUse, type ProgressFacts } from "./rollout-detail.ts";
 import type { Rollouts } from "./rollouts.ts";
@@ -26,6 +28,9 @@ import type { Rollouts } from "./rollouts.ts";
 const MAX_NAMED = 5;
 
 const MAX_OPERATIONS = 10;
+
+/** The range of the time for which a repeated job looks out for its deploy's instances. Within it, the step time applies. */
+const DEPLOY_WAIT_MS = { least: 15_000, most: 60_000 };
 
 /** Builds a rollout's status from local state, leaving `waitsFor` and `exceptions` empty. */
 export function buildRolloutStatus(
@@ -87,6 +92,28 @@ function isStalled(
   if (!canCarry(instances.capacity)) return !mayRollBack;
   if (isFirstRelease(spec)) return failsTooOften(spec, comparison);
   return verdict.kind === "fail" || lacksEvidence(verdict, traffic, nowMs);
+}
+
+/** A release counts as a success only while its verdict holds for the instances that have its labels now. */
+export function statusOfPresentInstances(
+  status: RolloutStatus,
+  service: ServiceKey,
+  to: Labels,
+  rollouts: Rollouts,
+): RolloutStatus {
+  const rollout = rollouts.followed.get(service);
+  if (rollout === undefined || !["promoted", "adopted"].includes(status.state)) return status;
+  const { least, most } = DEPLOY_WAIT_MS;
+  const deployWaitMs = Math.min(most, Math.max(least, rollout.spec.stepTimeMs));
+  const late = rollouts.lateVerdictOn(service, to, status.state);
+  // A quick restart behind a running agent leaves no other trace.
+  const own = instancesWithLabels(to, rollouts.endpointsOf(service));
+  const { ended: requests, failed } = rollout.use.of(own, rollouts.clock.nowMs());
+  if (late?.state !== "failing" && mostlyFails({ requests, failed })) {
+    const detail = `${failed} of the version's last ${requests} requests failed`;
+    return { ...status, state: "failing", detail };
+  }
+  return { ...status, ...late, isOver: late?.state !== "verifying", deployWaitMs };
 }
 
 export function statusOfEarlierRelease(

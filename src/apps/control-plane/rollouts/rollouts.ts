@@ -23,6 +23,7 @@ import {
   nextRolloutUnderPolicy,
   type RolloutPolicy,
 } from "./core/automatic.ts";
+import { LateInstances, type LateVerdict } from "./core/late-instances.ts";
 import { advanceRollout } from "./core/rollout.ts";
 import { isRolloutFinished, type RolloutSpec, withDefaultSettings } from "./core/rollout-spec.ts";
 import { versionsOf } from "./core/versions.ts";
@@ -57,6 +58,8 @@ export class Rollouts {
   readonly policies = new Map<ServiceKey, RolloutPolicy>();
   readonly clock: Clock;
   readonly #options: RolloutsOptions;
+  /** Outlives a rollout, because the serving version stays in service when a later release fails. */
+  readonly #late = new Map<ServiceKey, LateInstances>();
   readonly #writing = new Set<ServiceKey>();
   readonly #stopped = new AbortController();
 
@@ -73,16 +76,21 @@ export class Rollouts {
     traffic.listen({
       needsInstancesOf: (key) => {
         const rollout = this.followed.get(key);
-        return rollout !== undefined && !isRolloutFinished(rollout.spec);
+        if (rollout !== undefined && !isRolloutFinished(rollout.spec)) return true;
+        return this.#late.get(key)?.isDeploying(clock.wallMs()) === true;
       },
-      reported: (sum) =>
-        this.followed.get(serviceKey(sum.namespace, sum.service))?.count(sum, clock.nowMs()),
+      reported: (sum) => {
+        const key = serviceKey(sum.namespace, sum.service);
+        this.followed.get(key)?.count(sum, clock.nowMs());
+        this.#late.get(key)?.count(sum, clock.wallMs());
+      },
     });
   }
 
   /** @returns a function that stops the polling */
   start(): () => void {
     const end = repeatEvery(this.clock, POLL_MS, () => {
+      for (const service of this.followed.keys()) this.#observeLate(service);
       const open = [...this.followed].filter(
         ([, { spec }]) => !isRolloutFinished(spec) || spec.from,
       );
@@ -104,6 +112,11 @@ export class Rollouts {
     return view && explainRolloutOverride(service, compiledRulesOf(view).rules?.spec ?? {}, { to });
   }
 
+  /** Judges the instances that have started since a release was promoted or adopted. */
+  lateVerdictOn(service: ServiceKey, to: Labels, state: string): LateVerdict | undefined {
+    return this.#observeLate(service)?.verdictOn({ to, state }, this.clock.wallMs());
+  }
+
   storedOf(service: ServiceKey): Revision | undefined {
     return this.#options.resources.store.history.get(resourceKey(ROLLOUT.name, service));
   }
@@ -116,6 +129,16 @@ export class Rollouts {
   ): Promise<readonly PendingAgent[]> {
     const question = { service, resource: { key, revision } };
     return (await this.#options.deliveries.until(question, waitMs, this.#stopped.signal)).pending;
+  }
+
+  #observeLate(service: ServiceKey): LateInstances | undefined {
+    const spec = this.followed.get(service)?.spec;
+    if (spec === undefined) return void this.#late.delete(service);
+    const late = this.#late.get(service) ?? new LateInstances(spec);
+    this.#late.set(service, late);
+    const { canDenyExistence } = this.#options.discovery.knowledge;
+    late.observe(spec, this.endpointsOf(service), this.clock.wallMs(), canDenyExistence);
+    return late;
   }
 
   #policyChanged(service: ServiceKey, field: PolicySpec["rollout"]): void {
@@ -145,6 +168,7 @@ export class Rollouts {
     const policy = this.policies.get(service);
     if (policy && spec?.from) this.policies.set(service, { ...policy, running: undefined });
     discovery.reweigh(service);
+    this.#observeLate(service);
   }
 
   #poll(service: ServiceKey): void {

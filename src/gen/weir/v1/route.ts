@@ -199,6 +199,8 @@ export interface RolloutStatus {
   /**
    * The state of the rollout: `delivering`, `observing`, `too-few-requests`, `paused`, `promoted`, `rolled-back`,
    * `aborted` or `adopted`. A request that names a version gets `replaced` if a later rollout has retired that version.
+   * A promoted or adopted release is `verifying` while instances that have started since its verdict are being judged,
+   * and `failing` if one of them has failed, or if the version fails most of its requests.
    */
   state: string;
   /**
@@ -212,7 +214,7 @@ export interface RolloutStatus {
   step: number;
   /** The percentage of traffic that is currently assigned to the new version. */
   percent: number;
-  /** True if the state is `promoted`, `rolled-back`, `aborted`, `adopted` or `replaced`. */
+  /** True if the state is `promoted`, `rolled-back`, `aborted`, `adopted`, `replaced` or `failing`. */
   isOver: boolean;
   /** True if the current step has neither passed nor failed within its timeout. A stalled rollout keeps running. */
   isStalled: boolean;
@@ -250,6 +252,11 @@ export interface RolloutStatus {
    * versions that are waiting for a rollout.
    */
   exceptions: string[];
+  /**
+   * Set once the release has been promoted or adopted. A client that begins to wait after that should keep polling for
+   * this many milliseconds, because the instances of a repeated deploy may not have registered yet.
+   */
+  deployWaitMs?: number | undefined;
 }
 
 /**
@@ -1430,6 +1437,7 @@ function createBaseRolloutStatus(): RolloutStatus {
     servedPercent: undefined,
     operations: [],
     exceptions: [],
+    deployWaitMs: undefined,
   };
 }
 
@@ -1492,6 +1500,9 @@ export const RolloutStatus: MessageFns<RolloutStatus> = {
     }
     for (const v of message.exceptions) {
       writer.uint32(146).string(v!);
+    }
+    if (message.deployWaitMs !== undefined) {
+      writer.uint32(153).double(message.deployWaitMs);
     }
     return writer;
   },
@@ -1661,6 +1672,14 @@ export const RolloutStatus: MessageFns<RolloutStatus> = {
             }
 
             message.exceptions.push(reader.string());
+            continue;
+          }
+          case 19: {
+            if (tag !== 153) {
+              break;
+            }
+
+            message.deployWaitMs = reader.double();
             continue;
           }
         }

@@ -23,6 +23,8 @@ export interface RolloutCommand extends RolloutContext {
   readonly beforeEnd: RolloutSpec | undefined;
   /** Explains how the service's Route overrides the rollout's traffic share; `undefined` if it does not. */
   readonly whyOverruled: string | undefined;
+  /** Whether instances have started after the verdict, and have not passed their own tests. */
+  readonly hasLateInstances: boolean;
 }
 
 /** @returns the next state, or the reason why the command is rejected */
@@ -49,7 +51,9 @@ function afterEnd(spec: RolloutSpec, command: RolloutCommand): RolloutSpec | str
   // CI cleanup may abort a rollout in any state: ignore this after a failure, and reject it after a success.
   if (!isPromotedOrAdopted(spec))
     return action === "abort" || action === "undo" ? spec : `${already}; start another one`;
-  if (action === "promote") return spec;
+  // A verdict covers the instances that have started before its time.
+  const accepted = { ...spec, reason: `promoted by ${by}`, changedAtMs: command.wallMs };
+  if (action === "promote") return command.hasLateInstances ? accepted : spec;
   if (action !== "undo") return `${already}; \`weir rollout undo ${service}\` takes it back`;
   const replaced = replacedBy(spec, command.beforeEnd);
   const revived = unretireVersions(spec, replaced);

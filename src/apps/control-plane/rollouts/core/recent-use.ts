@@ -5,6 +5,7 @@ import type { CountingSide } from "./step-traffic.ts";
 export interface InstanceTrafficTotals {
   /** The number of finished attempts and closed connections. */
   ended: number;
+  failed: number;
   /** The sum of the open requests and connections over all reports, which come once a second. */
   openSeconds: number;
 }
@@ -14,7 +15,10 @@ type Slice = Record<CountingSide, Map<string, InstanceTrafficTotals>>;
 /** If requests stay open longer than this on average, they are treated as long-lived connections or streams. */
 const LONG_LIVED_SECONDS = 5;
 
-export function isLongLived({ ended, openSeconds }: InstanceTrafficTotals): boolean {
+export function isLongLived({
+  ended,
+  openSeconds,
+}: Omit<InstanceTrafficTotals, "failed">): boolean {
   return openSeconds > LONG_LIVED_SECONDS * ended;
 }
 
@@ -36,8 +40,9 @@ export class RecentInstanceTraffic {
     if (nowMs < this.#fromMs) return;
     const byId = this.#window.current(nowMs)[side];
     for (const { id, succeeded, failed, cancelled, inFlight } of endpoints) {
-      const use = byId.get(id) ?? { ended: 0, openSeconds: 0 };
+      const use = byId.get(id) ?? { ended: 0, failed: 0, openSeconds: 0 };
       use.ended += succeeded + failed + cancelled;
+      use.failed += failed;
       use.openSeconds += inFlight;
       byId.set(id, use);
     }
@@ -45,10 +50,10 @@ export class RecentInstanceTraffic {
 
   /** Sums the instances' traffic. Callers and instances may both report a request, so the larger count is used. */
   of(instances: readonly { readonly id: string }[], nowMs: number): InstanceTrafficTotals {
-    const sum = { ended: 0, openSeconds: 0 };
+    const sum = { ended: 0, failed: 0, openSeconds: 0 };
     for (const { callers, served } of this.#window.slices(nowMs)) {
       for (const { id } of instances) {
-        for (const name of ["ended", "openSeconds"] as const)
+        for (const name of ["ended", "failed", "openSeconds"] as const)
           sum[name] += Math.max(callers.get(id)?.[name] ?? 0, served.get(id)?.[name] ?? 0);
       }
     }

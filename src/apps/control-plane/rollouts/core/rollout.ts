@@ -1,6 +1,6 @@
 import { isSmallBaseline, lacksOnlyBaseline } from "./analysis.ts";
 import { isFirstRelease, isLastStep, type RolloutSpec } from "./rollout-spec.ts";
-import { sumSamples } from "./sample.ts";
+import { exceedsErrorRate, mostlyFails, sumSamples } from "./sample.ts";
 import { isStepTooSmall } from "./step-fit.ts";
 import { REPORT_DELAY_MS } from "./step-time.ts";
 import {
@@ -20,9 +20,6 @@ import { hasHealthyInstance } from "./versions.ts";
 
 /** How long one version may lack a healthy instance while the other version has one. */
 const MAX_GONE_MS = 60_000;
-
-/** A first release is broken if it has failed this many requests, and more than it has answered. */
-const MANY_FAILURES = 10;
 
 /** How long each condition has held, in milliseconds; 0 if it does not hold. */
 export interface VersionDowntimes {
@@ -160,15 +157,14 @@ function whyUnfit(
       ? "no instance of the new version became healthy within the step's timeout"
       : `too few instances stayed healthy within the step's timeout: ${describeShortage(capacity)}`;
   const { requests, failed } = sumSamples(comparison.fresh);
-  return isFirstRelease(spec) && failed >= MANY_FAILURES && 2 * failed > requests
+  return isFirstRelease(spec) && mostlyFails({ requests, failed })
     ? `${failed} of the first version's ${requests} requests failed`
     : undefined;
 }
 
 /** Without an old version, the tolerated increase of the error rate counts from zero. */
 export function failsTooOften(spec: RolloutSpec, { fresh }: VersionComparison): boolean {
-  const { requests, failed } = sumSamples(fresh);
-  return 100 * failed > spec.errorIncrease * requests;
+  return exceedsErrorRate(sumSamples(fresh), spec.errorIncrease);
 }
 
 /** Advances a rollout whose new version gets all requests, because the old version has no healthy instance. */

@@ -33,6 +33,20 @@ export function mergeSamples(a: Samples, b: Samples): Samples {
   return all;
 }
 
+/** Fewer failures do not show that a version is broken. */
+const MANY_FAILURES = 10;
+
+type Outcomes = Pick<RequestSample, "requests" | "failed">;
+
+/** Whether requests show a broken version even without a comparison. */
+export function mostlyFails({ requests, failed }: Outcomes): boolean {
+  return failed >= MANY_FAILURES && 2 * failed > requests;
+}
+
+export function exceedsErrorRate({ requests, failed }: Outcomes, percent: number): boolean {
+  return 100 * failed > percent * requests;
+}
+
 /** Counts the successful requests in the latency histogram, from half bucket `first` on. */
 export function countSuccesses({ latency }: RequestSample, first = 0): number {
   let count = 0;

@@ -68,6 +68,10 @@ const LAST_MINUTE: WindowOptions<Counts> = { sliceMs: 30_000, pastSlices: 1, new
  */
 const SERVED_LEAD = 2;
 
+export function leadingSideOf(callersCount: number, servedCount: number): CountingSide {
+  return servedCount > SERVED_LEAD * callersCount ? "served" : "callers";
+}
+
 /**
  * Subsets of the new version's requests. Only `warm` instances can fail a latency test. The `timed` requests can pass it,
  * and start anew whenever they are too slow, so that a version passes as soon as its warm-up is over.
@@ -137,7 +141,7 @@ export class StepTraffic {
   get #leadingSide(): CountingSide {
     const { callers, served } = this.#all;
     const countOf = ({ requests }: SideCounts): number => requests.fresh + requests.old;
-    return countOf(served) > SERVED_LEAD * countOf(callers) ? "served" : "callers";
+    return leadingSideOf(countOf(callers), countOf(served));
   }
 
   /** Returns empty counts with the same baseline, for a step whose requests so far cannot be compared. */
