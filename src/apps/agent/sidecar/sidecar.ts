@@ -14,7 +14,7 @@ export interface SidecarOptions {
   readonly isConnected: () => boolean;
   /** The pod's completed startup steps. They are saved, so that a restarted agent needs no control plane to pass them. */
   readonly steps: { has(step: string): boolean; add(step: string): void };
-  /** Whether callers can reach all of the pod's instances. */
+  /** Whether callers can reach all of the pod's instances, and Kubernetes may remove an old pod in its place. */
   readonly isServing: () => boolean;
   readonly isAskedToLeave: () => boolean;
   /** Drains the instances. The application's outgoing requests are still served. */
@@ -29,8 +29,8 @@ export function startKubeletPages(options: SidecarOptions): { pages: AdminRoutes
   const { clock, isReady, isConnected, isServing, isAskedToLeave, leave, steps } = options;
   const leaving = Promise.withResolvers<void>();
   let left: Promise<void> | undefined;
-  const hasReached = (step: string, isSo: boolean): boolean => {
-    if (isSo && !steps.has(step)) steps.add(step);
+  const hasReached = (step: string, isSo: () => boolean): boolean => {
+    if (!steps.has(step) && isSo()) steps.add(step);
     return steps.has(step);
   };
   const stop = repeatEvery(clock, POLL_MS, () => {
@@ -41,9 +41,9 @@ export function startKubeletPages(options: SidecarOptions): { pages: AdminRoutes
   const answer = (isSo: boolean) => ({ status: isSo ? 200 : 503, body: isSo ? "yes\n" : "no\n" });
   const pages: AdminRoutes = {
     // A pod that is rejected by the control plane, or cannot reach it, must not replace a working pod.
-    "/started": () => answer(hasReached("connected", isConnected()) && isReady()),
+    "/started": () => answer(hasReached("connected", isConnected) && isReady()),
     // Blocks a rolling update until the new pod is in the mesh. The application's own probe covers later failures.
-    "/serving": () => answer(hasReached("served", isServing())),
+    "/serving": () => answer(hasReached("served", isServing)),
     // Only waits for a drain, because the kubelet also calls this hook when just the application's container restarts.
     "/drained": async () => {
       await Promise.race([leaving.promise, pause(clock, LEAVE_EXPECTED_MS)]);

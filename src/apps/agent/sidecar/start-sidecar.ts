@@ -25,6 +25,7 @@ import { watchPodReadiness } from "./io/follow-pod.ts";
 import { PodFacts } from "./pod-facts.ts";
 import { PodHealth } from "./pod-health.ts";
 import type { SidecarSettings } from "./pod-probes.ts";
+import { RolloutHold } from "./rollout-hold.ts";
 import { type SidecarOptions, startKubeletPages } from "./sidecar.ts";
 
 /** The interval of new joins while a service has no certificate. Older replicas certify only the pod's account name. */
@@ -65,12 +66,15 @@ export async function startPodAgent(
     health.mayBePublished &&
     clock.nowMs() < patientUntilMs &&
     proxy?.plane.instances().some(({ status }) => status !== "registered") === true;
+  const hold = new RolloutHold(clock, log);
+  const mayReplaceOldPod = (): boolean =>
+    proxy?.whyNotServing().length === 0 &&
+    !hold.isHeld(proxy.plane.table, config.instances[0]?.instance);
   const state = {
     isConnected,
     isReady: () => proxy?.whyNotReady().length === 0 && !mustRegisterFirst(),
     isServing: () =>
-      !health.isBlocked &&
-      (proxy?.whyNotServing().length === 0 || (health.isHeldBack && isConnected())),
+      !health.isBlocked && (mayReplaceOldPod() || (health.isHeldBack && isConnected())),
     steps,
     // Like a terminating endpoint in kube-proxy, the instance remains a last resort while its application serves.
     async leave() {

@@ -1,3 +1,4 @@
+import { type RolloutRole, roleOf } from "../../../routing/core/rollout-roles.ts";
 import type { Labels } from "../../../routing/core/route-spec.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
@@ -22,8 +23,6 @@ import {
   hasHealthyInstance,
   instancesInRole,
   isHealthy,
-  type RolloutRole,
-  roleOf,
   versionsOf,
 } from "./core/versions.ts";
 

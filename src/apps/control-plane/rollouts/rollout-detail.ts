@@ -3,7 +3,7 @@ import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { isLongLived } from "./core/recent-use.ts";
 import { failsTooOften } from "./core/rollout.ts";
-import { isFirstRelease, isRolloutFinished } from "./core/rollout-spec.ts";
+import { isFirstRelease, isLastStep, isRolloutFinished } from "./core/rollout-spec.ts";
 import { REPORT_DELAY_MS } from "./core/step-time.ts";
 import type { VersionComparison } from "./core/step-traffic.ts";
 import { canCarry, describeShortage } from "./core/version-instances.ts";
@@ -49,7 +49,9 @@ function describeInstances({ rollout, members, comparison }: ProgressFacts): str
     return `no old version is there to compare with, and over ${spec.errorIncrease} % of the new version's requests have failed, so it is not adopted`;
   if (isFirstRelease(spec))
     return `there is no old version, so this one is adopted when it has stayed healthy for the step time, and at least ${REPORT_DELAY_MS / 1_000} s`;
-  return isAlone && spec.percent !== 100 ? "the old version has no healthy instance" : undefined;
+  if (spec.percent === 100) return undefined;
+  if (isLastStep(spec)) return "the share follows the pods while Kubernetes replaces them";
+  return isAlone ? "the old version has no healthy instance" : undefined;
 }
 
 function missingEvidenceOf({

@@ -118,7 +118,6 @@ export class PlainApplication {
       spec: { rollout },
     });
     const good = await this.callsReach(2);
-    await this.#kubectl("patch", "deployment/stock", "-p", '{"spec":{"minReadySeconds":500}}');
     await this.#kubectl("set", "env", "deployment/stock", "BROKEN=1");
     const why = await waitUntil(
       "the bad version is rolled back",

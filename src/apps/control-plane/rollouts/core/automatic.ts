@@ -1,4 +1,5 @@
 import { hasLabels, labelsText } from "../../../../routing/core/label-subset.ts";
+import { roleOf } from "../../../../routing/core/rollout-roles.ts";
 import type { Labels } from "../../../../routing/core/route-spec.ts";
 import type { Metadata } from "../../../../shared/core/instance.ts";
 import {
@@ -19,7 +20,6 @@ import {
   appendRetiredVersions,
   hasHealthyInstance,
   instancesInRole,
-  roleOf,
   versionsOf,
   withoutVersions,
 } from "./versions.ts";

@@ -1,4 +1,5 @@
 import { labelsText } from "../../../../routing/core/label-subset.ts";
+import { roleOf } from "../../../../routing/core/rollout-roles.ts";
 import type { Labels } from "../../../../routing/core/route-spec.ts";
 import {
   isPromotedOrAdopted,
@@ -13,13 +14,7 @@ import {
   toStartedRollout,
   toSupersededRollout,
 } from "./transitions.ts";
-import {
-  hasHealthyInstance,
-  instancesInRole,
-  instancesWithLabels,
-  isHealthy,
-  roleOf,
-} from "./versions.ts";
+import { hasHealthyInstance, instancesInRole, instancesWithLabels, isHealthy } from "./versions.ts";
 
 /** A release is the rollout of one version, and the version's labels are its name. */
 

@@ -1,3 +1,4 @@
+import { lastStepPercent } from "../../../../routing/core/rolling-update.ts";
 import { isSmallBaseline, lacksOnlyBaseline } from "./analysis.ts";
 import { isFirstRelease, isLastStep, type RolloutSpec } from "./rollout-spec.ts";
 import { exceedsErrorRate, mostlyFails, sumSamples } from "./sample.ts";
@@ -88,6 +89,8 @@ export function advanceRollout(spec: RolloutSpec, facts: RolloutFacts): RolloutS
   if (verdict.kind === "fail" && hasOld) return handleFailedVerdict(spec, verdict.why, facts);
   const unfit = canRollBack(spec, members) ? whyUnfit(spec, comparison, facts) : undefined;
   if (unfit !== undefined) return toWithdrawnRollout(spec, "rolled-back", unfit, facts);
+  const percent = isLastStep(spec) ? lastStepPercent(spec, members) : spec.percent;
+  if (percent !== spec.percent) return { ...spec, percent };
   if (spec.state === "paused") return undefined;
   const alone = withoutOldVersion(spec, comparison, facts);
   if (alone !== undefined) return alone;
@@ -107,7 +110,9 @@ function nextStep(
     return isStepTooSmall(spec, traffic, nowMs) ? atStep(spec, spec.step + 1, facts) : undefined;
   if (comparison.verdict.kind !== "pass" || traffic.time.leftMs > 0) return undefined;
   if (!isLastStep(spec)) return atStep(spec, spec.step + 1, facts);
-  const hasStayed = facts.carriesMs >= spec.stepTimeMs;
+  // A promotion would give the new pods all requests at once, but a Deployment may also be paused for good.
+  const awaitsPods = spec.percent !== 100 && nowMs - traffic.sinceMs < spec.stepTimeoutMs;
+  const hasStayed = facts.carriesMs >= spec.stepTimeMs && !awaitsPods;
   return hasStayed ? toPromotedRollout(spec, "every step passed", facts) : undefined;
 }
 
@@ -191,8 +196,12 @@ function withoutOldVersion(
     : undefined;
 }
 
-function atStep(spec: RolloutSpec, step: number, { traffic, wallMs }: RolloutFacts): RolloutSpec {
+function atStep(
+  spec: RolloutSpec,
+  step: number,
+  { traffic, wallMs, members }: RolloutFacts,
+): RolloutSpec {
   const baseline = traffic.addedTo(spec.baseline ?? NO_BASELINE);
-  const percent = spec.steps[step];
+  const percent = isLastStep({ ...spec, step }) ? lastStepPercent(spec, members) : spec.steps[step];
   return { ...spec, state: "delivering", step, percent, baseline, changedAtMs: wallMs };
 }

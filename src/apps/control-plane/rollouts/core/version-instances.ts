@@ -1,7 +1,8 @@
+import { roleOf } from "../../../../routing/core/rollout-roles.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { type RolloutSpec, settlingMs } from "./rollout-spec.ts";
 import type { CountingSide, RolloutVersion } from "./step-traffic.ts";
-import { isHealthy, roleOf } from "./versions.ts";
+import { isHealthy } from "./versions.ts";
 
 /** The share of the new version's instances that must be healthy, unless the old version has fewer. */
 const NEEDED_SHARE = 0.75;

@@ -1,29 +1,21 @@
 import { endpointRank, ORDINARY_RANK } from "../../../../balancing/core/endpoint-class.ts";
 import { hasLabels, labelsText } from "../../../../routing/core/label-subset.ts";
+import {
+  type RolloutRole,
+  type RolloutVersions,
+  roleOf,
+} from "../../../../routing/core/rollout-roles.ts";
 import type { Labels } from "../../../../routing/core/route-spec.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
-import type { Metadata } from "../../../../shared/core/instance.ts";
 import type { RolloutSpec } from "./rollout-spec.ts";
 
 export type RolloutInstance = Pick<Endpoint, "metadata" | "state" | "weight" | "firstRegistered">;
 
-/** An instance's role in a rollout. `fresh`: the new version. `waiting`: its automatic rollout has not begun. */
-export type RolloutRole = "fresh" | "old" | "retired" | "waiting";
-
-type Roles = Pick<RolloutSpec, "to" | "retired" | "from">;
-
 /** Limited because agents match every instance against each retired version. The oldest unused ones are dropped. */
 const MAX_RETIRED = 50;
 
-export function roleOf({ to, retired = [], from }: Roles, metadata: Metadata): RolloutRole {
-  if (hasLabels(metadata, to)) return "fresh";
-  const isAmong = (all: readonly Labels[]): boolean => all.some((one) => hasLabels(metadata, one));
-  if (isAmong(retired)) return "retired";
-  return from === undefined || isAmong(from) ? "old" : "waiting";
-}
-
 export function instancesInRole<One extends RolloutInstance>(
-  spec: Roles,
+  spec: RolloutVersions,
   role: RolloutRole,
   members: readonly One[],
 ): One[] {
@@ -35,7 +27,7 @@ export function isHealthy(member: RolloutInstance): boolean {
 }
 
 export function hasHealthyInstance(
-  spec: Roles,
+  spec: RolloutVersions,
   role: RolloutRole,
   members: readonly RolloutInstance[],
 ): boolean {
