@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { ExamplePipeline } from "../../support/docs/example-pipelines.ts";
@@ -12,9 +12,11 @@ import { startVersionInstance } from "./versions.ts";
 /** `deploy.sh` returns at once, as `kubectl apply` does, and its instance registers this much later. */
 const DEPLOY_MS = 2_000;
 
+const EXTRA_BUILD = "extra";
+
 const SCRIPTS = {
   weir: `exec "${process.execPath}" "${WEIR_BUNDLE_PATH}" "$@"`,
-  "deploy.sh": 'touch "wanted/$1"',
+  "deploy.sh": 'touch "wanted/$1" deployed',
   "undeploy.sh": 'rm -f "wanted/$1"',
 };
 
@@ -35,6 +37,8 @@ export class PipelineSite {
   readonly #registrar: Registrar;
   readonly #running = new Map<string, RegistrableProcess>();
   #jobs = 0;
+  #starts = 0;
+  #build: { readonly version: string; readonly isBroken: boolean } | undefined;
 
   constructor(
     stage: Stage,
@@ -99,24 +103,42 @@ export class PipelineSite {
     return { exit: work(), cancel };
   }
 
+  /** Makes the next deploy of a version also start this build under its label. The build runs until `stopBuild`. */
+  addBuild(version: string, isBroken: boolean): void {
+    this.#build = { version, isBroken };
+    rmSync(join(this.#folder, "deployed"), { force: true });
+  }
+
+  async stopBuild(): Promise<void> {
+    await this.#stop(EXTRA_BUILD);
+  }
+
+  async #stop(name: string): Promise<void> {
+    const instance = this.#running.get(name);
+    if (instance === undefined) return;
+    this.#running.delete(name);
+    await this.#registrar.deregister(instance);
+    process.kill(instance.pid);
+  }
+
+  async #start(name: string, version: string, isBroken: boolean): Promise<void> {
+    await delay(DEPLOY_MS);
+    const behaviour = { delayMs: 20, failedShare: isBroken ? 0.7 : 0 };
+    const id = `${version}-${this.service}-${++this.#starts}`;
+    const instance = await startVersionInstance(this.#stage, id, behaviour);
+    this.#running.set(name, instance);
+    await this.#registrar.register(instance);
+  }
+
   async #reconcile(): Promise<void> {
     const wanted = readdirSync(join(this.#folder, "wanted"));
-    for (const [version, instance] of this.#running) {
-      if (wanted.includes(version)) continue;
-      this.#running.delete(version);
-      await this.#registrar.deregister(instance);
-      process.kill(instance.pid);
-    }
-    for (const version of wanted.filter((one) => !this.#running.has(one))) {
-      await delay(DEPLOY_MS);
-      const behaviour = { delayMs: 20, failedShare: version.endsWith("bad") ? 0.7 : 0 };
-      const instance = await startVersionInstance(
-        this.#stage,
-        `${version}-${this.service}`,
-        behaviour,
-      );
-      this.#running.set(version, instance);
-      await this.#registrar.register(instance);
-    }
+    for (const name of this.#running.keys())
+      if (name !== EXTRA_BUILD && !wanted.includes(name)) await this.#stop(name);
+    for (const version of wanted.filter((one) => !this.#running.has(one)))
+      await this.#start(version, version, version.endsWith("bad"));
+    const build = this.#build;
+    if (build === undefined || !existsSync(join(this.#folder, "deployed"))) return;
+    this.#build = undefined;
+    await this.#start(EXTRA_BUILD, build.version, build.isBroken);
   }
 }

@@ -16,6 +16,9 @@ const REQUEST_EVERY_MS = 25;
 /** After each job, this many requests must all reach the expected version. */
 const CHECKED_REQUESTS = 200;
 
+/** An instance that ends right after its start fails its release for 5 s. */
+const REMOVAL_MS = 7_000;
+
 interface Tally {
   runs: number;
   readonly wrongExits: string[];
@@ -114,6 +117,13 @@ async function live(
   await expect("a re-run of the first deploy", site.run("v1"), 0, "v1");
   await expect("a good release", site.run("v2"), 0, "v2");
   await expect("a re-run", site.run("v2"), 0, "v2");
+  site.addBuild("v2", true);
+  await expect("a re-run that deploys a broken build", site.run("v2"), 1);
+  await site.stopBuild();
+  await delay(REMOVAL_MS);
+  site.addBuild("v2", false);
+  await expect("a re-run that deploys a good build", site.run("v2"), 0, "v2");
+  await site.stopBuild();
   await expect("a bad release", site.run("v3bad"), 1, "v2");
   await expect("a re-run of the bad release", site.run("v3bad"), 1, "v2");
   await expect("a re-run after a rollback", site.run("v2"), 0, "v2");
