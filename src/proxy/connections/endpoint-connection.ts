@@ -36,7 +36,6 @@ export class RequestNotStartedError extends Error {
 /** A connection that carries HTTP/1.1 requests to an endpoint, one at a time. */
 export interface RequestCarrier {
   user: ConnectionUser | undefined;
-  readonly answeredCount: number;
   /** @param body valid only during the call. @returns `false` when the user should wait for `drained`. */
   write(head: string, body: Buffer): boolean;
   /** Closes the sending side. The endpoint can still respond. */
@@ -98,8 +97,8 @@ export class EndpointConnection implements RequestCarrier {
   idleSweeps = 0;
   /** The pool closes the idle connection after this many periodic checks, before the endpoint would close it. */
   maxIdleSweeps = 0;
-  /** Whether the endpoint's last response said for how long it keeps the connection. */
-  hasKnownTimeout = false;
+  /** The `performance.now()` time when the connection became idle. Unset if the endpoint has announced its timeout. */
+  idleSinceMs: number | undefined;
   isConnected = false;
   /** Whether opening this connection timed out although the endpoint has accepted or responded on other connections. */
   timedOutWhileBusy = false;

@@ -1,7 +1,7 @@
 import { readOrcaReport } from "../../balancing/core/orca-report.ts";
 import { isConnectTimeout } from "../../shared/network/connect-timeout.ts";
 import { classifyConnectError, errorText } from "../../shared/network/error-text.ts";
-import { NOT_SENT_ERROR_TEXT } from "../../shared/network/not-sent.ts";
+import { BROKEN_ERROR_TEXT, NOT_SENT_ERROR_TEXT } from "../../shared/network/forwarded-failure.ts";
 import type { ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
 import {
   type ConnectionUser,
@@ -50,8 +50,6 @@ export interface AttemptContext {
 /** One attempt to get a response from one endpoint. */
 export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
   readonly response: ResponseRelay;
-  /** Whether a reused connection closed without a response, because the endpoint was already closing it. */
-  isStale = false;
   readonly #context: AttemptContext;
   readonly #pool: Http1ConnectionSource;
   readonly #limits: AttemptLimits;
@@ -61,7 +59,6 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
   #timeoutMs: number;
   #phase: Phase = "connecting";
   #connection: RequestCarrier | undefined;
-  #isReused = false;
   #waitsSinceMs = 0;
   #openedBefore = 0;
 
@@ -165,9 +162,8 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
     if (this.#phase === "uploading") this.#finish();
     else if (isHalfClosed) this.fail("client-gone", "the client closed the connection");
     else {
-      this.isStale = this.#isReused && !this.response.isHeard;
       const end = error instanceof RequestNotStartedError ? error.end : "reset";
-      this.fail(end, error === undefined ? "it closed the connection" : errorText(error));
+      this.fail(end, error === undefined ? BROKEN_ERROR_TEXT : errorText(error));
     }
   }
 
@@ -241,7 +237,6 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
     this.#context.isSent = true;
     connection.user = this;
     this.#connection = connection;
-    this.#isReused = connection.answeredCount > 0;
     this.#enter("asked", this.#timeoutMs);
     upload.sendTo(connection, this.#headText);
     // The source may have been paused during a long body.
@@ -282,6 +277,9 @@ export class Http1Attempt implements ConnectionWaiter, ConnectionUser {
         return;
       case "not-sent":
         this.fail("connect-failed", NOT_SENT_ERROR_TEXT);
+        return;
+      case "lost":
+        this.fail("reset", BROKEN_ERROR_TEXT);
         return;
       case "dropped":
         this.fail("refused", "a rule retries its status");

@@ -16,6 +16,7 @@ import { halfCloseClock } from "../relay/half-close.ts";
 import { LazyTimer } from "../relay/lazy-timer.ts";
 import type { ClientConnectionRelay, RelayContext } from "../relay/relay-context.ts";
 import { startRequest } from "../relay/start-request.ts";
+import { isOpenWrite, PROXY_STOPPED } from "../request/failures.ts";
 import { admitRequestHead, badRequestResponse } from "./admission.ts";
 import type { Http1ExchangeClient } from "./exchange-client.ts";
 import { Http1Exchange } from "./http1-exchange.ts";
@@ -108,10 +109,6 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientConnect
     return mustAwaitDrain(this.#socket);
   }
 
-  get isReused(): boolean {
-    return this.#answeredCount > 0;
-  }
-
   waited(elapsedMs: number, headTimeoutMs: number): void {
     if (this.#exchange !== undefined || this.#isReadingAnswer(elapsedMs)) return;
     this.#waitedMs += elapsedMs;
@@ -124,6 +121,13 @@ export class Http1ClientConnection implements Http1ExchangeClient, ClientConnect
   /** Makes the next response ask the client to close the connection. */
   drain(): void {
     this.#isDraining = true;
+  }
+
+  failWrites(): void {
+    const exchange = this.#exchange;
+    if (exchange === undefined || !isOpenWrite(exchange)) return;
+    exchange.clientClosed();
+    exchange.reject(...PROXY_STOPPED);
   }
 
   write(text: string, part: Buffer = NOTHING, from = 0): void {

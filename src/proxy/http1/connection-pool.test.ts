@@ -1,5 +1,5 @@
-import { type AddressInfo, createServer, type Socket } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import type { ConnectionUser, EndpointConnection } from "../connections/endpoint-connection.ts";
 import { EndpointSocket } from "../connections/endpoint-socket.ts";
@@ -25,11 +25,15 @@ async function poolTo(accept: (socket: Socket) => void, isExternal = false): Pro
   return pool;
 }
 
-function next(pool: Http1Pool, isUnrepeatable = false): Promise<EndpointConnection> {
+function next(
+  pool: Http1Pool,
+  isUnrepeatable = false,
+  maxConnectionsPerEndpoint = 1,
+): Promise<EndpointConnection> {
   return new Promise((connected, connectFailed) => {
     const connection = pool.take(
       { connected, connectFailed, foundNoRoom: connectFailed, isUnrepeatable },
-      LIMITS,
+      { ...LIMITS, maxConnectionsPerEndpoint },
     );
     if (connection !== undefined) connected(connection);
   });
@@ -76,18 +80,59 @@ test("the pool does not reuse a connection that was closed during a request", as
   expect(await second).not.toBe(first);
 });
 
+/** Returns a function that lets time pass for the pool, with a sweep for each full second. */
+function fakeIdleTime(pool: Http1Pool): (ms: number) => void {
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  return (ms) => {
+    vi.advanceTimersByTime(ms);
+    for (let second = 1; second <= ms / 1_000; second++) pool.sweep();
+  };
+}
+
+test.each([
+  { limit: 9, connections: [0, 1, 1, 1, 1] },
+  { limit: 1, connections: [0, 1, 2, 3, 4] },
+])(
+  "over TLS with $limit connections, a POST reuses one only while the server is known to keep it",
+  async ({ limit, connections }) => {
+    const port = await listen(() => {});
+    const address = { kind: "ip", value: "127.0.0.1" } as const;
+    const tls = { kind: "backend" } as never;
+    // The stand-in for TLS completes its handshake as soon as it has connected.
+    const dialer = {
+      connect() {
+        const socket = connect(port, "127.0.0.1");
+        return socket.once("connect", () => setImmediate(() => socket.emit("secureConnect")));
+      },
+    };
+    const target = { address, port, protocol: "http1", key: "a", isExternal: true, tls } as const;
+    const pool = new Http1Pool(target, { dialer } as never);
+    onTestFinished(() => pool.destroy());
+    const idle = fakeIdleTime(pool);
+    const used: EndpointConnection[] = [];
+    for (const gapMs of [6_000, 6_000, 6_000, 10_000, 0]) {
+      const connection = await next(pool, true, limit);
+      used.push(connection);
+      pool.release(connection);
+      idle(gapMs);
+    }
+    expect(used.map((one) => used.indexOf(one))).toEqual(connections);
+  },
+);
+
 test.each([
   [true, undefined, false],
   [true, 10, true],
   [false, undefined, true],
 ])(
-  "after two idle seconds, with unrepeatable=%s and timeout=%s, a connection is reused: %s",
+  "after 0.6 idle seconds, with unrepeatable=%s and timeout=%s, a connection is reused: %s",
   async (isUnrepeatable, seconds, isReused) => {
     const pool = await poolTo(() => {});
     const first = await next(pool);
+    const idle = fakeIdleTime(pool);
     pool.release(first, seconds);
-    pool.sweep();
-    pool.sweep();
+    idle(600);
     expect((await next(pool, isUnrepeatable)) === first).toBe(isReused);
   },
 );

@@ -7,7 +7,8 @@ import {
 import type { PoolTlsSupport } from "../connections/endpoint-socket.ts";
 import { PoolPermits } from "../connections/pool-permits.ts";
 import type { PoolWaitState } from "../connections/pool-wait.ts";
-import type { ConnectionPool } from "../connections/pools-by-process.ts";
+import { type ConnectionPool, SWEEP_INTERVAL_MS } from "../connections/pools-by-process.ts";
+import { IdleLimit } from "../core/idle-limit.ts";
 import { PoolWaitQueue, type QueuedRequest } from "../core/pool-waiters.ts";
 import type { AttemptLimits } from "../exchange.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
@@ -36,12 +37,6 @@ export interface Http1ConnectionSource extends PoolWaitState {
  * must not use a closing connection.
  */
 const MAX_IDLE_SWEEPS = 4;
-
-/**
- * How long after its first sweep an idle connection is still certain to be open, which amounts to at most 1.8 s.
- * gunicorn closes idle connections after 2 s, without a Keep-Alive header.
- */
-const SAFE_AFTER_SWEEP_MS = 800;
 
 /** Upper limit for the timeout in an endpoint's Keep-Alive header. */
 const MAX_KEEP_ALIVE_SECONDS = 60;
@@ -86,7 +81,6 @@ export class Http1Pool
   #fullAtMs = Number.NEGATIVE_INFINITY;
   /** The number of one-second sweeps for which connections are still not reused. */
   #distrustSweeps = 0;
-  #sweptAtMs = 0;
   #isRetired = false;
   #streamCheck: NodeJS.Timeout | undefined;
   /** The limits of the latest request. They are updated per request, because the service's settings may change. */
@@ -94,10 +88,12 @@ export class Http1Pool
 
   readonly #tls: PoolTlsSupport | undefined;
   readonly #permits: PoolPermits;
+  readonly #idleLimit: IdleLimit;
 
   constructor(target: AttemptTarget, tls?: PoolTlsSupport, permits?: ConnectionPermits) {
     this.#permits = new PoolPermits(permits, `http1 ${target.key} ${target.port}`, this);
     this.#tls = tls;
+    this.#idleLimit = new IdleLimit(target.tls !== undefined);
     this.#mayShare = target.tls?.kind === "mesh";
     this.target = target;
   }
@@ -124,9 +120,14 @@ export class Http1Pool
       connection !== undefined;
       connection = this.#idle.pop()
     ) {
-      if (connection.idleSweeps > 0 && waiter.isUnrepeatable && this.#mayBeClosing(connection))
-        connection.destroy();
-      else if (connection.isReusable) return connection;
+      if (!this.#mayBeClosing(connection, waiter)) {
+        if (connection.isReusable) return connection;
+      } else if (this.#idle.length > 0 || !this.#idleLimit.learns) connection.destroy();
+      else {
+        // The oldest connection stays open, and shows for how long the server keeps one.
+        this.#idle.push(connection);
+        break;
+      }
     }
     this.#limits = limits;
     this.#waiting.add(waiter);
@@ -134,10 +135,12 @@ export class Http1Pool
     return undefined;
   }
 
-  /** Servers with TLS keep connections for longer, and a new handshake would delay every rare request. */
-  #mayBeClosing({ hasKnownTimeout, idleSweeps }: EndpointConnection): boolean {
-    if (hasKnownTimeout || this.target.tls !== undefined) return false;
-    return idleSweeps > 1 || performance.now() - this.#sweptAtMs > SAFE_AFTER_SWEEP_MS;
+  #mayBeClosing(
+    { idleSinceMs }: EndpointConnection,
+    waiter: ConnectionWaiter<EndpointConnection>,
+  ): boolean {
+    if (idleSinceMs === undefined || waiter.isUnrepeatable !== true) return false;
+    return !this.#idleLimit.allows(performance.now() - idleSinceMs);
   }
 
   forget(waiter: ConnectionWaiter<EndpointConnection>): void {
@@ -162,7 +165,7 @@ export class Http1Pool
     connection.answeredCount++;
     connection.streamSinceMs = undefined;
     connection.idleSweeps = 0;
-    connection.hasKnownTimeout = keepAliveSeconds !== undefined;
+    connection.idleSinceMs = keepAliveSeconds === undefined ? performance.now() : undefined;
     const usualSweeps = this.target.isExternal ? EXTERNAL_IDLE_SECONDS : MAX_IDLE_SWEEPS;
     connection.maxIdleSweeps =
       Math.min(keepAliveSeconds ?? usualSweeps + 1, MAX_KEEP_ALIVE_SECONDS) - 1;
@@ -189,7 +192,6 @@ export class Http1Pool
   }
 
   sweep(): void {
-    this.#sweptAtMs = performance.now();
     if (this.#isRetired) this.#waiting.reconsiderAll();
     this.#dropUnwantedDials();
     if (this.#distrustSweeps > 0) this.#distrustSweeps--;
@@ -197,6 +199,8 @@ export class Http1Pool
     if (this.#permits.mustYield(false)) this.#exemptStreams();
     for (const shared of this.#shared.values()) shared.closeIfUnused();
     for (const connection of this.#idle.splice(0)) {
+      // Sweeps are counted instead of time, because a close is not yet known right after a pause of this process.
+      this.#idleLimit.survived(connection.idleSweeps * SWEEP_INTERVAL_MS);
       connection.idleSweeps++;
       if (connection.idleSweeps >= connection.maxIdleSweeps) connection.destroy();
       else this.#idle.push(connection);
@@ -212,6 +216,7 @@ export class Http1Pool
     this.#connecting--;
     this.openedCount++;
     connection.maxIdleSweeps = MAX_IDLE_SWEEPS;
+    connection.idleSinceMs = performance.now();
     const { socket } = connection;
     const isTls = "alpnProtocol" in socket;
     if (isTls) this.#mayShare = socket.alpnProtocol === MUX_PROTOCOL;
@@ -261,6 +266,8 @@ export class Http1Pool
       const hasRoom = this.#all.size - this.#longLived.size < limits.maxConnectionsPerEndpoint;
       const releasePermit = hasRoom ? this.#permits.take(limits) : undefined;
       if (releasePermit === undefined) {
+        // A connection that is idle while requests wait is too old for them.
+        this.#idle.pop()?.destroy();
         this.#fullAtMs = performance.now();
         this.#streamCheck ??= setTimeout(() => this.#exemptStreams(), STREAM_CHECK_MS).unref();
         return;

@@ -15,8 +15,6 @@ export interface Http1ExchangeClient extends ResponseSink {
   readonly isGone: boolean;
   /** The time between the client's last bytes and its half-close. Unset if it has not half-closed. */
   readonly halfCloseDelayMs?: number | undefined;
-  /** Whether the connection has carried an earlier request. */
-  readonly isReused: boolean;
   /** Whether the client has not yet read what was sent. */
   readonly isBlocked: boolean;
   refuse(refusal: Refusal, isLast: boolean, isHead: boolean): void;

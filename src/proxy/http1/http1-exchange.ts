@@ -5,7 +5,10 @@ import { hostName } from "../../routing/core/request-match.ts";
 import type { RequestTarget } from "../../routing/core/request-target.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { isThisMachine } from "../../shared/core/loopback.ts";
-import { NOT_SENT_HEADER_TOKEN } from "../../shared/network/not-sent.ts";
+import {
+  BROKEN_HEADER_TOKEN,
+  NOT_SENT_HEADER_TOKEN,
+} from "../../shared/network/forwarded-failure.ts";
 import type { ConnectionMeter } from "../../telemetry/core/connection-meter.ts";
 import type { BodyBuffer, OpenBodyBuffer } from "../buffering/body-buffer.ts";
 import type { RequestCarrier } from "../connections/endpoint-connection.ts";
@@ -25,6 +28,7 @@ import type { RequestHead } from "../http1-parser/request-head.ts";
 import type { EndpointPools } from "../relay/endpoint-pools.ts";
 import { HALF_CLOSE_GRACE_MS, MAX_HALF_CLOSE_MS } from "../relay/half-close.ts";
 import { chooseReportFormat } from "../relay/report-format.ts";
+import { IDEMPOTENT_METHODS } from "../request/failures.ts";
 import { type AttemptContext, Http1Attempt } from "./attempt.ts";
 import { BufferedUpload } from "./buffered-upload.ts";
 import { buildEndpointHead, withTraceparent } from "./endpoint-head.ts";
@@ -33,7 +37,10 @@ import { MirroredRequest } from "./mirrored-request.ts";
 import { RequestUpload } from "./request-upload.ts";
 import { UpgradeTunnel } from "./tunnel.ts";
 
-const NOT_SENT_FIELD = `connection: ${NOT_SENT_HEADER_TOKEN}\r\n`;
+const FAILURE_FIELDS: Readonly<Record<ForwardedFailureKind, string>> = {
+  "not-sent": `connection: ${NOT_SENT_HEADER_TOKEN}\r\n`,
+  broken: `connection: ${BROKEN_HEADER_TOKEN}\r\n`,
+};
 
 export class Http1Exchange implements Exchange, AttemptContext {
   readonly traffic = "http";
@@ -216,15 +223,10 @@ export class Http1Exchange implements Exchange, AttemptContext {
     clearTimeout(this.#halfClose);
     const { client } = this;
     if (client.isGone || this.#attempt?.response.isRelayed === true) return;
-    // If the endpoint closed a reused connection just as the request arrived, close the client's connection too. Most
-    // clients then repeat the request, as they would without the agent. Source: HAProxy.
-    const isStale = reason === "UR" && this.#attempt?.isStale === true && client.isReused;
-    if (seenAs === "broken" || isStale) {
-      client.close(false);
-      return;
-    }
-    const moreFields = seenAs === "not-sent" ? NOT_SENT_FIELD : "";
-    this.#refuse({ status, reason, message, moreFields });
+    // Clients repeat a request whose connection closes without a response, and many do so whatever its method.
+    if (seenAs === "broken" && IDEMPOTENT_METHODS.has(this.method)) client.close(false);
+    else
+      this.#refuse({ status, reason, message, moreFields: seenAs ? FAILURE_FIELDS[seenAs] : "" });
   }
 
   respond(response: DirectResponse): void {

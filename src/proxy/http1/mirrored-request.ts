@@ -13,7 +13,6 @@ export class MirroredRequest implements RequestCopy, Http1ExchangeClient {
   readonly address: string;
   readonly scheme: Http1ExchangeClient["scheme"];
   readonly isGone = false;
-  readonly isReused = false;
   readonly isBlocked = false;
   readonly timer = new LazyTimer(() => this.#exchange.timePassed());
   idleTimeoutMs = 0;

@@ -1,4 +1,7 @@
-import { NOT_SENT_HEADER_TOKEN } from "../../shared/network/not-sent.ts";
+import {
+  BROKEN_HEADER_TOKEN,
+  NOT_SENT_HEADER_TOKEN,
+} from "../../shared/network/forwarded-failure.ts";
 import {
   BodyFraming,
   type BodyKind,
@@ -49,6 +52,8 @@ export class ResponseHead {
   loadReport = "";
   /** Whether the response comes from the endpoint's agent, which could not connect to the endpoint. */
   isNotSent = false;
+  /** Whether the response comes from the endpoint's agent, whose connection to the endpoint broke. */
+  isBroken = false;
   grpcStatus: number | undefined;
   /** Why the endpoint's agent rejected the request; `""` if it did not. */
   refusedBy = "";
@@ -154,8 +159,11 @@ export class ResponseHead {
   #frame(isOld: boolean): void {
     const { isClose, isKeepAlive, fields } = parseConnectionHeader(this.#connection);
     this.keepsConnection = isOld ? isKeepAlive : !isClose;
-    if (fields.size > 0) this.lines = this.#withoutNamed(fields);
-    this.isNotSent = fields.size > 0 && fields.has(NOT_SENT_HEADER_TOKEN);
+    if (fields.size > 0) {
+      this.lines = this.#withoutNamed(fields);
+      this.isNotSent = fields.has(NOT_SENT_HEADER_TOKEN);
+      this.isBroken = fields.has(BROKEN_HEADER_TOKEN);
+    }
     if (this.#coding !== "" && (this.#coding !== "chunked" || isOld)) {
       this.fault = `the transfer coding ${this.#coding.slice(0, 50)} is not understood`;
     } else if (this.#coding !== "" && this.#length !== NO_LENGTH && !this.#request.isHead) {

@@ -46,6 +46,7 @@ export interface RelayedRequestTraits extends RequestTraits {
  * - `relaying`, `complete`: the client has received a part of the response, or all of it.
  * - `switched`: both sides continue in another protocol.
  * - `not-sent`: the endpoint's agent could not connect to the endpoint; the client has received nothing.
+ * - `lost`: the endpoint's agent has lost its connection to the endpoint; the client has received nothing.
  * - `dropped`: a rule retries responses with this status; the client has received nothing.
  * - `invalid`: the response cannot be forwarded, and the client has received nothing; `fault` says why.
  * - `broken`: like `invalid`, but the client has already received a part.
@@ -57,6 +58,7 @@ export type ResponseRelayState =
   | "complete"
   | "switched"
   | "not-sent"
+  | "lost"
   | "dropped"
   | "invalid"
   | "broken";
@@ -66,6 +68,7 @@ const UNSEEN: ReadonlySet<ResponseRelayState> = new Set([
   "awaited",
   "held",
   "not-sent",
+  "lost",
   "dropped",
   "invalid",
 ]);
@@ -80,8 +83,6 @@ export class ResponseRelay {
   /** The endpoint's load report; `""` before the head has arrived, or without a report. */
   loadReport = "";
   grpcStatus: number | undefined;
-  /** Whether the endpoint has sent anything. */
-  isHeard = false;
   /** Whether the endpoint accepts another request on the connection. `keepAliveSeconds` says for how long. */
   keepsConnection = false;
   keepAliveSeconds: number | undefined;
@@ -122,7 +123,6 @@ export class ResponseRelay {
 
   /** @param bytes are borrowed for the duration of the call. */
   received(bytes: Buffer): void {
-    this.isHeard = true;
     const input = this.#pending === undefined ? bytes : Buffer.concat([this.#pending, bytes]);
     this.#pending = undefined;
     if (this.state === "relaying") this.#relayBody("", input, 0);
@@ -183,10 +183,11 @@ export class ResponseRelay {
     return this.#body.kind === "length";
   }
 
-  #accepts({ fault, isNotSent, refusedBy, status, lines }: ResponseHead): boolean {
+  #accepts({ fault, isNotSent, isBroken, refusedBy, status, lines }: ResponseHead): boolean {
     if (refusedBy !== "") this.listener?.refusedBy?.(refusedBy);
     if (fault !== "") this.#refuse(fault);
     else if (isNotSent) this.state = "not-sent";
+    else if (isBroken) this.state = "lost";
     else if (status >= 400 && this.listener?.dropsResponse?.(status, headerOf(lines)))
       this.state = "dropped";
     else return true;

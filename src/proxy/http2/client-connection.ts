@@ -9,6 +9,7 @@ import { addDateIfPublic } from "../http1-parser/refusal.ts";
 import { EdgeOrigin } from "../relay/edge-origin.ts";
 import type { ClientConnectionRelay, RelayContext } from "../relay/relay-context.ts";
 import { isShedOnArrival, shedStream, startRequest } from "../relay/start-request.ts";
+import { isOpenWrite, PROXY_STOPPED } from "../request/failures.ts";
 import { MAX_HEADER_BYTES } from "./block-builder.ts";
 import { isBodyLengthMismatch } from "./body-length.ts";
 import { FloodGuard, FRAME_FLOOD_MESSAGE, RESET_FLOOD_COST } from "./flood-guard.ts";
@@ -147,6 +148,15 @@ export class Http2ClientConnection
     // Streams that the client opens before it receives this GOAWAY are still accepted. Source: RFC 9113, 6.8.
     this.goAway(MAX_STREAM_ID, NO_ERROR);
     this.output.frame(PING, 0, 0, EIGHT_BYTES, 0, EIGHT_BYTES.length);
+  }
+
+  failWrites(): void {
+    for (const { user, isAnswered } of [...this.streams.values()]) {
+      if (isAnswered || !(user instanceof Http2Exchange) || !isOpenWrite(user)) continue;
+      user.lost("the proxy has stopped");
+      user.reject(...PROXY_STOPPED);
+    }
+    this.output.flush();
   }
 
   ticked(tick: number): boolean {

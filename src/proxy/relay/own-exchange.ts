@@ -45,7 +45,6 @@ class OwnClient implements Http1ExchangeClient, TranslatedResponseSink {
   readonly exchange: OwnExchange;
   readonly address = "";
   readonly scheme = "http";
-  readonly isReused = false;
   readonly isBlocked = false;
   readonly timer = new LazyTimer(() => this.exchange.timePassed());
   idleTimeoutMs = 0;

@@ -119,6 +119,7 @@ export class ProxyListener {
       certificates: this.#certificates,
       admission,
       crowds,
+      beforeCut: this.#failWrites,
       ...options,
     };
     const listener = await listen(address, port, (socket) => this.#accept(socket));
@@ -135,7 +136,12 @@ export class ProxyListener {
     bind: BindOptions,
     log: Log,
   ): Promise<string> {
-    const port = { name: `the upstream ${host}`, flag: "--upstream", ...bind };
+    const port = {
+      name: `the upstream ${host}`,
+      flag: "--upstream",
+      beforeCut: this.#failWrites,
+      ...bind,
+    };
     const refused = createRefusalLogger(log, address, host);
     const listener = await listen(address, port, (socket) => {
       this.#track(socket);
@@ -193,9 +199,14 @@ export class ProxyListener {
     await this.#listener?.setAccepting(isAccepting);
   }
 
+  readonly #failWrites = (): void => {
+    for (const relay of [...this.#relays.values()]) relay.failWrites?.();
+  };
+
   async #closeAdopted(graceMs: number): Promise<void> {
     const sockets = [...this.#relays.keys()];
     const cut = setTimeout(() => {
+      this.#failWrites();
       for (const socket of sockets) socket.destroy();
     }, graceMs);
     await Promise.all(

@@ -31,4 +31,9 @@ export interface ClientConnectionRelay {
   waited(elapsedMs: number, headTimeoutMs: number): void;
   /** Finishes open requests, and makes the client use another connection for new ones. */
   drain(): void;
+  /**
+   * Called just before the connection is cut. Sends an error for each write that an instance may have read, because
+   * clients repeat a request whose connection closes without a response.
+   */
+  failWrites?(): void;
 }

@@ -1,6 +1,6 @@
 import type { RoutingDecision } from "../../routing/core/decide.ts";
 import type { AttemptEndReason } from "../core/outcome.ts";
-import type { ReasonFlag } from "../exchange.ts";
+import type { Exchange, ReasonFlag } from "../exchange.ts";
 import { outsideHostAdvice } from "./refusals.ts";
 
 /**
@@ -26,6 +26,18 @@ export const IDEMPOTENT_METHODS: ReadonlySet<string> = new Set([
   "PUT",
   "DELETE",
 ]);
+
+/** Whether an instance may be carrying out the request, and must not get it a second time. */
+export function isOpenWrite({ isSent, method }: Exchange): boolean {
+  return isSent === true && !IDEMPOTENT_METHODS.has(method);
+}
+
+/** The arguments of `Exchange.reject` for a write that outlasts its proxy. */
+export const PROXY_STOPPED = [
+  502,
+  "UR",
+  "502: the proxy stopped before the response. The request may have been carried out.",
+] as const;
 
 /** Attempt results that guarantee that the endpoint has not started to process the request. */
 export const NOT_PROCESSED_RESULTS: ReadonlySet<AttemptEndReason> = new Set([

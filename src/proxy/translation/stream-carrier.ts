@@ -30,7 +30,6 @@ const NOTHING = Buffer.alloc(0);
 /** Sends an HTTP/1.1 request to an HTTP/2 endpoint. Presents the stream to the HTTP/1.1 relay as an endpoint connection. */
 export class StreamCarrier implements RequestCarrier, Http2ResponseReceiver {
   user: ConnectionUser | undefined;
-  readonly answeredCount = 0;
   /** No per-client budget is needed: an HTTP/1.1 connection has one stream at a time, bounded by the maximum window. */
   readonly budget = agentBudget;
   /** The HTTP/1.1 relay has timeouts of its own. */

@@ -27,7 +27,6 @@ export class TranslatedAttempt implements StreamAttempt, Http1ExchangeClient {
   /** Empty, because X-Forwarded-For already contains the client's address. */
   readonly address = "";
   readonly scheme = "http";
-  readonly isReused = false;
   readonly timer = new LazyTimer(() => this.#inner?.timePassed());
   idleTimeoutMs = 0;
   readonly #exchange: StreamExchange;

@@ -51,6 +51,8 @@ export interface ListenOptions extends SocketOptions {
   readonly maxConnections?: number;
   /** Whether the port still accepts connections when the process is low on file descriptors. */
   readonly usesReserve?: boolean;
+  /** May still write to the connections that `stop` is about to close. */
+  readonly beforeCut?: () => void;
 }
 
 export interface Listener {
@@ -146,6 +148,7 @@ export async function listen(
       held.release();
       const cut = setTimeout(
         () => {
+          options.beforeCut?.();
           for (const socket of sockets.keys()) socket.destroy();
         },
         Math.max(0, endMs - performance.now()),

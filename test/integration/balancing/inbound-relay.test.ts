@@ -105,6 +105,17 @@ test("a request whose connection the program resets is retried only if it is ide
   expect([await statusOf("GET"), await statusOf("POST")]).toEqual(["200", "502"]);
 });
 
+test("a POST that the program has read before it crashed gets 502, with or without a calling agent", async () => {
+  const crashing = await startRawEndpoint((socket) => socket.destroy());
+  const inbound = await startInboundTo(crashing.port);
+  const post = "POST / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";
+  expect(await sendRaw(inbound, post)).toMatch(/^HTTP\/1.1 502 /);
+  // A calling agent reports the failure itself, and so names the instance.
+  const proxy = await proxyTo([inbound]);
+  expect(await sendRaw(proxy.port, post)).toMatch(/x-weir-reason: UR.*orders-0 at .*: it closed/s);
+  expect(crashing.connectionCount).toBe(2);
+});
+
 test("a client that requests a load report gets only the agent's report, even if the program sends its own", async () => {
   const { port } = await aServer((_, response) => {
     response.setHeader("endpoint-load-metrics", "TEXT cpu_utilization:0.5").end();

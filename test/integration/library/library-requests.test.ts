@@ -1,11 +1,14 @@
 import { once } from "node:events";
 import { Readable } from "node:stream";
+import { setTimeout as delay } from "node:timers/promises";
 import { getGlobalDispatcher, request, setGlobalDispatcher, WebSocket } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocketServer } from "ws";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
+import { startInboundTo } from "../../support/proxy/inbound.ts";
+import { alwaysRespondWith, startRawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
 /** Starts two instances of `orders` that respond with their name, and record requests in `seen`. */
 async function twoServers(policy = "round_robin") {
@@ -332,4 +335,29 @@ test("a request that undici rejects does not block later ones", async () => {
   const options = { origin: "http://orders.weir", path: "/", method: "GET", dispatcher } as const;
   await dispatcher.request(options).catch(() => undefined);
   expect(await (await fetch("http://orders.weir/")).text()).toBe("page");
+});
+
+test("a POST does not use a connection that the server may be closing, and a GET does", async () => {
+  const { address } = await aControlPlaneServer();
+  const endpoint = await startRawEndpoint(alwaysRespondWith("HTTP/1.1 204 No Content\r\n\r\n"));
+  await registerEndpoint(address, "a", endpoint.port);
+  const mesh = await aMesh(address);
+  const connections: number[] = [];
+  for (const method of ["POST", "GET", "POST"]) {
+    if (connections.length > 0) await delay(600);
+    expect((await mesh.fetch("http://orders.weir/", { method })).status).toBe(204);
+    connections.push(endpoint.connectionCount);
+  }
+  expect(connections).toEqual([1, 1, 2]);
+});
+
+test("a POST fails if the instance's agent reports that the application broke off", async () => {
+  const { address } = await aControlPlaneServer();
+  const crashing = await startRawEndpoint((socket) => socket.destroy());
+  await registerEndpoint(address, "a", await startInboundTo(crashing.port));
+  const mesh = await aMesh(address);
+  await expect(mesh.fetch("http://orders.weir/", { method: "POST" })).rejects.toThrow(
+    "may have been carried out",
+  );
+  expect(crashing.connectionCount).toBe(1);
 });

@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { openListenerSecurity } from "../../../src/shared/listener/open-listener-security.ts";
@@ -188,7 +190,7 @@ test("an endpoint that closes after every response gets a new connection for eac
   expect(statuses.slice(2).every((status) => status === "200")).toBe(true);
 });
 
-test("the agent does not retry a POST that fails on a reused connection, and closes the client's connection", async () => {
+test("the agent does not retry a POST that fails on a reused connection, and responds with 502", async () => {
   const endpoint = await startRawEndpoint((socket, text) => {
     if (text.endsWith("first")) socket.write(OK);
     else if (text.endsWith("again")) socket.resetAndDestroy();
@@ -199,7 +201,27 @@ test("the agent does not retry a POST that fails on a reused connection, and clo
   socket.write(`${post}first`);
   await waitUntil(() => expect(received()).toMatch(/ok$/));
   socket.write(`${post}again`);
-  await closed(socket);
-  expect(received().match(/HTTP\/1\.1/g)).toHaveLength(1);
+  await waitUntil(() => expect(received()).toMatch(/okHTTP\/1\.1 502 .*x-weir-reason: UR/s));
   expect(endpoint.received.match(/again/g)).toHaveLength(1);
+});
+
+test("a proxy that stops responds to an open POST, and closes the connection of an open GET", async () => {
+  const endpoint = await startRawEndpoint(() => {});
+  const proxy = await proxyTo(endpoint.port);
+  const [write, read] = [client(proxy.port), client(proxy.port)];
+  write.socket.write(`POST / HTTP/1.1\r\n${HOST}Content-Length: 3\r\n\r\npay`);
+  read.socket.write(GET);
+  const session = connectHttp2(`http://127.0.0.1:${proxy.port}`).on("error", () => {});
+  onTestFinished(() => session.destroy());
+  const stream = session.request({ ":method": "POST", ":authority": "orders.weir" });
+  const response = once(stream.end("pay").resume(), "response");
+  await waitUntil(() => expect(endpoint.received.match(/HTTP\/1\.1/g)).toHaveLength(3));
+  await Promise.all([proxy.listener.stop(100), closed(write.socket), closed(read.socket)]);
+  const [head] = await response;
+  expect([write.received().slice(0, 12), head[":status"], read.received()]).toEqual([
+    "HTTP/1.1 502",
+    502,
+    "",
+  ]);
+  expect(proxy.path.inFlight).toBe(0);
 });

@@ -3,7 +3,12 @@ import {
   classifyConnectError,
   errorCodeAndMessage,
 } from "../../../../shared/network/error-text.ts";
-import { NOT_SENT_ERROR_TEXT, NOT_SENT_HEADER_TOKEN } from "../../../../shared/network/not-sent.ts";
+import {
+  BROKEN_ERROR_TEXT,
+  BROKEN_HEADER_TOKEN,
+  NOT_SENT_ERROR_TEXT,
+  NOT_SENT_HEADER_TOKEN,
+} from "../../../../shared/network/forwarded-failure.ts";
 
 export interface AttemptFailure {
   readonly end: AttemptEndReason;
@@ -11,15 +16,20 @@ export interface AttemptFailure {
 }
 
 /** The abort reason for an attempt that reached the endpoint's agent, but not the endpoint itself. */
-export const NOT_SENT_ERROR = new Error(NOT_SENT_ERROR_TEXT);
+const NOT_SENT_ERROR = new Error(NOT_SENT_ERROR_TEXT);
+
+/** The abort reason for an attempt whose connection broke between the endpoint's agent and the endpoint. */
+const BROKEN_ERROR = new Error(BROKEN_ERROR_TEXT);
 
 /** Shared by all requests: its stack is never read, and creating an error costs microseconds. */
 export const ATTEMPT_OVER = new Error("the attempt is over");
 
-export function hasNotSentHeader({
+/** Returns the abort reason if the endpoint's agent has sent the response only to report a failed connection. */
+export function forwardedFailureOf({
   connection,
-}: Readonly<Record<string, string | string[] | undefined>>) {
-  return connection?.includes(NOT_SENT_HEADER_TOKEN) === true;
+}: Readonly<Record<string, string | string[] | undefined>>): Error | undefined {
+  if (connection?.includes(NOT_SENT_HEADER_TOKEN)) return NOT_SENT_ERROR;
+  return connection?.includes(BROKEN_HEADER_TOKEN) ? BROKEN_ERROR : undefined;
 }
 
 /**

@@ -24,12 +24,7 @@ import type { MessageChanges } from "../../../../routing/core/message-changes.ts
 import type { AttemptTarget } from "../../../../shared/core/attempt-target.ts";
 import { REFUSED_BY_HEADER } from "../../../../shared/core/request-outcome.ts";
 import { isConnectTimeout } from "../../../../shared/network/connect-timeout.ts";
-import {
-  ATTEMPT_OVER,
-  classifyAttemptError,
-  hasNotSentHeader,
-  NOT_SENT_ERROR,
-} from "./attempt-error.ts";
+import { ATTEMPT_OVER, classifyAttemptError, forwardedFailureOf } from "./attempt-error.ts";
 import { AttemptHandler } from "./attempt-handler.ts";
 import { OutgoingRequestBody } from "./dispatch-body.ts";
 import {
@@ -323,9 +318,10 @@ export class DispatchExchange implements Exchange, Handler, Controller {
 
   onResponseStart(inner: Controller, status: number, headers: Headers, text?: string): void {
     if (this.#listener === undefined) return;
-    if (hasNotSentHeader(headers)) {
+    const failure = forwardedFailureOf(headers);
+    if (failure !== undefined) {
       this.#body?.detach();
-      inner.abort(NOT_SENT_ERROR);
+      inner.abort(failure);
       return;
     }
     if (status >= 400) this.#listener.refusedBy?.(String(headers[REFUSED_BY_HEADER] ?? ""));

@@ -13,6 +13,8 @@ import coreErrors from "undici/lib/core/errors.js";
 // @ts-expect-error Only the main module has types.
 import agent from "undici/lib/dispatcher/agent.js";
 // @ts-expect-error Only the main module has types.
+import client from "undici/lib/dispatcher/client.js";
+// @ts-expect-error Only the main module has types.
 import dispatcher from "undici/lib/dispatcher/dispatcher.js";
 // @ts-expect-error Only the main module has types.
 import wrapper from "undici/lib/dispatcher/dispatcher1-wrapper.js";
@@ -28,6 +30,7 @@ export const buildConnector: typeof undici.buildConnector = connect;
 export const Dispatcher1Wrapper: typeof undici.Dispatcher1Wrapper = wrapper;
 export const errors: typeof undici.errors = coreErrors;
 export const FormData: typeof undici.FormData = formData.FormData;
+export const UndiciClient: typeof undici.Client = client;
 export const UndiciPool: typeof undici.Pool = pool;
 export const UndiciResponse: typeof undici.Response = response.Response;
 

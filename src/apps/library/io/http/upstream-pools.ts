@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import type { buildConnector as Connector, Pool } from "undici";
 import { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
+import { IdleLimit } from "../../../../proxy/core/idle-limit.ts";
 import type { AttemptLimits } from "../../../../proxy/exchange.ts";
 import { isSameConnectionTarget } from "../../../../routing/core/same-place.ts";
 import {
@@ -11,6 +12,7 @@ import { joinHostPort } from "../../../../shared/core/host-port.ts";
 import { timePerAddress } from "../../../../shared/listener/dial.ts";
 import { hasHostAddressChanged, lookupHost } from "../../../../shared/network/host-lookup.ts";
 import { upgradeSocketToTls } from "../tls-upgrade.ts";
+import { IdleAwareClient } from "./idle-client.ts";
 import { PoolSockets } from "./pool-sockets.ts";
 import { buildConnector, UndiciPool } from "./undici-parts.ts";
 
@@ -271,8 +273,18 @@ function newPool(
     maxHeaderSize: MAX_RESPONSE_HEADER_BYTES,
     // Disabled, because `DispatchExchange` has its own header timeout, which includes connecting and queueing.
     headersTimeout: 0,
-    ...(isHttp2 ? HTTP2 : { allowH2: false }),
+    ...(isHttp2 ? HTTP2 : http1Options(target)),
   });
+}
+
+function http1Options({ tls }: AttemptTarget): Pool.Options {
+  // An agent announces its timeout, which undici observes.
+  if (tls?.kind === "mesh") return { allowH2: false };
+  const limit = new IdleLimit(tls !== undefined);
+  return {
+    allowH2: false,
+    factory: (origin, options) => new IdleAwareClient(origin, options, limit),
+  };
 }
 
 function originOf({ address, port, tls }: AttemptTarget): string {

@@ -1,0 +1,43 @@
+import type { Socket } from "node:net";
+import type { buildConnector, Client, Dispatcher } from "undici";
+import type { IdleLimit } from "../../../../proxy/core/idle-limit.ts";
+import { IDEMPOTENT_METHODS } from "../../../../proxy/request/failures.ts";
+import { UndiciClient } from "./undici-parts.ts";
+
+/** One HTTP/1.1 connection of a pool. It reconnects before a request that a closing connection would lose. */
+export class IdleAwareClient extends UndiciClient {
+  readonly #limit: IdleLimit;
+  #socket: Socket | undefined;
+  #idleSinceMs = 0;
+
+  /** @param options the options of the pool, whose `connect` is a function */
+  constructor(origin: URL, options: Client.Options, limit: IdleLimit) {
+    const connect = options.connect as buildConnector.connector;
+    super(origin, {
+      ...options,
+      connect: (where, callback) =>
+        connect(where, (...result) => {
+          this.#socket = result[1] ?? undefined;
+          this.#idleSinceMs = performance.now();
+          callback(...result);
+        }),
+    });
+    this.#limit = limit;
+    this.on("drain", () => {
+      this.#idleSinceMs = performance.now();
+    });
+  }
+
+  /** The pool calls this method only while the connection carries no request. */
+  override dispatch(
+    options: Dispatcher.DispatchOptions,
+    handler: Dispatcher.DispatchHandler,
+  ): boolean {
+    if (this.#socket?.destroyed === false && !IDEMPOTENT_METHODS.has(options.method)) {
+      const idleMs = performance.now() - this.#idleSinceMs;
+      if (!this.#limit.allows(idleMs)) this.#socket.destroy();
+      this.#limit.survived(idleMs);
+    }
+    return super.dispatch(options, handler);
+  }
+}
