@@ -32,7 +32,11 @@ export class BodySpool {
   #file: Promise<BodyFile> | undefined;
   /** The end of the body, which is not in the file. */
   #tail = new ReplayBuffer();
+  /** The parts between the file and the tail. They wait for the disk, or the disk has refused them. */
+  readonly #unwritten: ReplayBuffer[] = [];
+  /** The bytes that count against the disk limit, and those of them that are in the file. */
   #fileBytes = 0;
+  #writtenBytes = 0;
   #writes: Promise<void> = Promise.resolve();
   #isClosed = false;
 
@@ -44,7 +48,7 @@ export class BodySpool {
   }
 
   /**
-   * Copies a part of the body.
+   * Copies a part of the body. A part that finds no room on the disk stays in memory.
    * @returns `no-room` if the disk limit is used up; a promise, which rejects if the disk fails, to wait for before adding more
    */
   add(part: Buffer): "no-room" | Promise<void> | undefined {
@@ -63,12 +67,12 @@ export class BodySpool {
     usage.diskBytes += tail.length;
     this.#file ??= this.#openFile();
     const file = this.#file;
-    this.#writes = this.#writes
-      .then(async () => (await file).appendFile(tail.bytes))
-      .finally(() => {
-        usage.memoryBytes -= tail.length;
-        tail.clear();
-      });
+    this.#unwritten.push(tail);
+    this.#writes = this.#writes.then(async () => {
+      await (await file).appendFile(tail.bytes);
+      this.#writtenBytes += tail.length;
+      this.#free(this.#unwritten.splice(0, 1));
+    });
     return this.#writes;
   }
 
@@ -77,12 +81,11 @@ export class BodySpool {
     return this.#writes;
   }
 
-  /** Returns the next piece of the body, which is valid until `close`. Call it only after `stored`. */
+  /** Returns the next piece of the body, which is valid until `close`. Call it only after `stored` has settled. */
   async read(position: number): Promise<Buffer> {
-    const inTail = position - this.#fileBytes;
-    if (inTail >= 0 || this.#file === undefined)
-      return this.#tail.bytes.subarray(inTail, inTail + PIECE_BYTES);
-    const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, -inTail));
+    const inMemory = position - this.#writtenBytes;
+    if (inMemory >= 0 || this.#file === undefined) return this.#readMemory(inMemory);
+    const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, -inMemory));
     const { bytesRead } = await (await this.#file).read(piece, 0, piece.length, position);
     if (bytesRead === 0) throw new Error("the file is shorter than the body");
     return piece.subarray(0, bytesRead);
@@ -93,14 +96,33 @@ export class BodySpool {
     this.#isClosed = true;
     const usage = this.#usage;
     usage.bodies -= 1;
-    usage.memoryBytes -= this.#tail.length;
     usage.diskBytes -= this.#fileBytes;
-    this.#tail.clear();
+    this.#free([this.#tail]);
+    if (this.#file === undefined) return;
     // The request has ended, so a failure here has no one to be reported to.
     const ignore = (): void => undefined;
     void this.#writes
       .catch(ignore)
-      .then(async () => (await this.#file)?.close())
+      .then(async () => {
+        this.#free(this.#unwritten.splice(0));
+        await (await this.#file)?.close();
+      })
       .catch(ignore);
+  }
+
+  #readMemory(offset: number): Buffer {
+    let at = offset;
+    for (const part of this.#unwritten) {
+      if (at < part.length) return part.bytes.subarray(at, at + PIECE_BYTES);
+      at -= part.length;
+    }
+    return this.#tail.bytes.subarray(at, at + PIECE_BYTES);
+  }
+
+  #free(parts: readonly ReplayBuffer[]): void {
+    for (const part of parts) {
+      this.#usage.memoryBytes -= part.length;
+      part.clear();
+    }
   }
 }

@@ -2,8 +2,15 @@ import { compileHeaderChanges } from "../../routing/core/message-changes.ts";
 import { errorMessage } from "../../shared/core/mesh-error.ts";
 import { BodyBuffer, type BodyBufferOptions, type Reception } from "../buffering/body-buffer.ts";
 import { BodySpool, type SpoolUsage } from "../buffering/body-spool.ts";
+import { DEFAULT_BUFFER, type Patience, patienceFor } from "../core/default-buffering.ts";
 import type { DirectResponse, ReasonFlag } from "../exchange.ts";
-import type { FilterFactory, FilterRuntime, FilterVerdict } from "./filter.ts";
+import type {
+  FilterContext,
+  FilterFactory,
+  FilterRuntime,
+  FilterVerdict,
+  RouteFilter,
+} from "./filter.ts";
 
 const DEFAULTS = { memory: 64 * 2 ** 10, disk: 2 ** 30 };
 
@@ -23,11 +30,12 @@ const AS_ONE_MESSAGE = {
 /** All rules of a process share its room, which also outlasts a change of the Route. */
 const USAGE = new WeakMap<FilterRuntime, SpoolUsage & { loggedAtMs: number }>();
 
-/** Holds a request back until its body is complete. */
+/** Holds a request back until its body is complete. The default buffer of a gateway streams what it cannot hold. */
 export const open: FilterFactory<"bufferBody"> = ({ spec, rule }, runtime) => {
   const { clock, log, deps } = runtime;
   const { memory = DEFAULTS.memory, disk = DEFAULTS.disk } = typeof spec === "object" ? spec : {};
-  const maxBytes = Math.max(memory, disk);
+  const isDefault = spec === DEFAULT_BUFFER;
+  const maxBytes = isDefault ? Number.POSITIVE_INFINITY : Math.max(memory, disk);
   const usage = USAGE.get(runtime) ?? {
     bodies: 0,
     memoryBytes: 0,
@@ -36,44 +44,48 @@ export const open: FilterFactory<"bufferBody"> = ({ spec, rule }, runtime) => {
   };
   USAGE.set(runtime, usage);
   const responses = responsesOf(rule, maxBytes);
-  const warn = (why: string): void => {
+  const diskFailed: BodyBufferOptions["diskFailed"] = (cause) => {
     if (clock.nowMs() - usage.loggedAtMs < LOG_EVERY_MS) return;
     usage.loggedAtMs = clock.nowMs();
-    log.warn({ rule, why }, "a request body cannot be buffered, so its request is refused");
+    const why =
+      cause === "no-room"
+        ? `other bodies take the room: ${usage.bodies} bodies, with ${usage.diskBytes} of ${disk} bytes on disk`
+        : errorMessage(cause);
+    log.warn({ rule, why }, "a request body cannot be buffered");
   };
-  const verdictOf = (reception: Reception): FilterVerdict => {
-    if (reception instanceof Error) warn(errorMessage(reception));
-    else if (reception === "no-room")
-      warn(
-        `other bodies take the room: ${usage.bodies} bodies, with ${usage.diskBytes} of ${disk} bytes on disk`,
-      );
-    return responses[reception instanceof Error ? "no-room" : reception];
-  };
-  return (filterContext) => {
+  const hold = (filterContext: FilterContext, patience?: Patience): ReturnType<RouteFilter> => {
     const { exchange } = filterContext;
-    // A gRPC call may be a stream in both directions.
-    if (exchange.traffic === "grpc") return undefined;
-    if (!exchange.limitBody(maxBytes)) return verdictOf("too-large");
-    if (exchange.needsBuffer !== true) return undefined;
-    if (usage.bodies >= MAX_BODIES) return verdictOf("no-room");
+    if (usage.bodies >= MAX_BODIES && exchange.isUploaded !== true) {
+      diskFailed("no-room");
+      // A body with a length arrives whole even if it is streamed.
+      return isDefault && patience?.waitMs === undefined ? undefined : responses["no-room"];
+    }
     filterContext.change(AS_ONE_MESSAGE);
     return new Promise((resolve) => {
       const options: BodyBufferOptions = {
         clock,
         spool: new BodySpool({ memory, disk }, usage, deps.openBodyFile),
-        received: (reception) => resolve(verdictOf(reception)),
-        readFailed: (error) => warn(errorMessage(error)),
+        patience,
+        received: (reception) => resolve(responses[reception]),
+        diskFailed,
       };
       exchange.bufferBody?.((target) => new BodyBuffer(target, options));
     });
   };
+  return (filterContext) => {
+    const { exchange } = filterContext;
+    // A gRPC call may be a stream in both directions.
+    if (exchange.traffic === "grpc") return undefined;
+    if (!exchange.limitBody(maxBytes)) return responses["too-large"];
+    if (exchange.needsBuffer !== true) return undefined;
+    if (!isDefault) return hold(filterContext);
+    const patience = patienceFor(exchange);
+    return patience && hold(filterContext, patience);
+  };
 };
 
 /** A request whose client has gone continues, and is counted as abandoned without being sent. */
-function responsesOf(
-  rule: string,
-  maxBytes: number,
-): Record<Exclude<Reception, Error>, FilterVerdict> {
+function responsesOf(rule: string, maxBytes: number): Record<Reception, FilterVerdict> {
   const refusal = (status: number, reason: ReasonFlag, why: string): DirectResponse => ({
     status,
     reason,
@@ -82,7 +94,7 @@ function responsesOf(
     by: `rule:${rule}`,
   });
   return {
-    complete: undefined,
+    sending: undefined,
     "client-gone": undefined,
     invalid: refusal(400, "BR", "the request's body is malformed"),
     "too-large": refusal(

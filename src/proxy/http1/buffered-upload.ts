@@ -1,6 +1,7 @@
 import type { BodyBuffer, BufferedExchange, OpenBodyBuffer } from "../buffering/body-buffer.ts";
 import type { BodyFraming } from "../http1-parser/body-framing.ts";
 import type { RequestHead } from "../http1-parser/request-head.ts";
+import { encodeBodyChunk, encodeLastChunk } from "../translation/http1-text.ts";
 import type { Http1ExchangeClient } from "./exchange-client.ts";
 import { RequestUpload } from "./request-upload.ts";
 
@@ -15,19 +16,31 @@ interface Host {
 /** Receives an HTTP/1.1 body without its framing, and then stands in for the client as the source of the upload. */
 export class BufferedUpload implements BufferedExchange {
   readonly buffer: BodyBuffer;
-  /** Whether the client should stop sending until the disk has caught up. */
+  /** Whether the client should stop sending until the disk or the endpoint has caught up. */
   isFull = false;
   readonly #host: Host;
   readonly #framing: BodyFraming;
+  readonly #maxBytes: number;
 
   constructor(host: Host, open: OpenBodyBuffer) {
     this.#host = host;
     this.#framing = host.head.bodyFraming();
+    this.#maxBytes = host.upload.maxBytes;
     this.buffer = open(this);
   }
 
-  get isReceived(): boolean {
+  /** Whether the client has sent all of the body. */
+  get isComplete(): boolean {
     return this.#framing.isDone;
+  }
+
+  /** Why the body is invalid; `""` while it is valid. */
+  get fault(): string {
+    return this.#framing.fault;
+  }
+
+  get isTooLarge(): boolean {
+    return this.#framing.leastBytes > this.#maxBytes;
   }
 
   /** Takes over the part of the body that has arrived so far. */
@@ -46,12 +59,11 @@ export class BufferedUpload implements BufferedExchange {
   /** Consumes borrowed bytes from the client. @returns the position after the bytes that belong to the body */
   take(bytes: Buffer, from: number): number {
     const [framing, { buffer }] = [this.#framing, this];
-    if (framing.isDone) return from;
     const runs: number[] = [];
     const end = framing.take(bytes, from, runs);
     if (framing.kind !== "chunked") runs.push(from, end);
     if (framing.fault !== "") buffer.fail("invalid");
-    if (framing.leastBytes > this.#host.upload.maxBytes) buffer.fail("too-large");
+    if (this.isTooLarge) buffer.fail("too-large");
     for (let i = 0; i < runs.length; i += 2)
       if (!buffer.add(bytes.subarray(runs[i], runs[i + 1]))) this.isFull = !framing.isDone;
     if (framing.isDone) buffer.end();
@@ -63,16 +75,20 @@ export class BufferedUpload implements BufferedExchange {
     this.#host.client.resume();
   }
 
-  bodyStored(length: number): void {
+  beginSending(length: number | undefined): void {
     const host = this.#host;
-    host.head.declareLength(length);
+    if (length === undefined) host.head.expectsContinue = false;
+    else {
+      host.head.declareLength(length);
+      this.resumeClient();
+    }
     host.upload = new RequestUpload(host.head);
-    this.resumeClient();
   }
 
-  forward(piece: Buffer): boolean {
-    const { upload } = this.#host;
-    upload.take(piece, 0);
+  forward(piece: Buffer, isLast: boolean): boolean {
+    const { upload, head } = this.#host;
+    if (piece.length > 0) upload.take(head.isChunked ? encodeBodyChunk(piece) : piece, 0);
+    if (isLast && head.isChunked) upload.take(encodeLastChunk(undefined), 0);
     this.#host.uploaded();
     return !upload.isFull;
   }

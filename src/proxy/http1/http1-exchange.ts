@@ -198,11 +198,12 @@ export class Http1Exchange implements Exchange, AttemptContext {
       listener.attemptEnded("client-gone", 0, "the client closed the connection");
       return;
     }
-    if (this.upload.fault !== "") {
-      listener.attemptEnded("client-invalid", 0, this.upload.fault);
+    const body = this.#buffered ?? this.upload;
+    if (body.fault !== "") {
+      listener.attemptEnded("client-invalid", 0, body.fault);
       return;
     }
-    if (this.upload.isTooLarge) {
+    if (body.isTooLarge) {
       listener.attemptEnded("body-too-large", 0, "it exceeds maxBody");
       return;
     }
@@ -271,15 +272,15 @@ export class Http1Exchange implements Exchange, AttemptContext {
       this.#tunnel.send(bytes.subarray(from));
       return bytes.length;
     }
-    if (this.#buffered !== undefined) return this.#buffered.take(bytes, from);
-    if (this.upload.isComplete) return from;
-    const end = this.upload.take(bytes, from);
-    if (this.upload.fault !== "") {
-      this.#attempt?.fail("client-invalid", this.upload.fault);
+    const body = this.#buffered ?? this.upload;
+    if (body.isComplete) return from;
+    const end = body.take(bytes, from);
+    if (body.fault !== "") {
+      this.#attempt?.fail("client-invalid", body.fault);
       return bytes.length;
     }
-    if (this.upload.isTooLarge) this.bodyTooLarge();
-    else this.uploaded();
+    if (body.isTooLarge) this.bodyTooLarge();
+    else if (body === this.upload) this.uploaded();
     return end;
   }
 
@@ -310,7 +311,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
   /** The client has closed its sending side. It may still read. */
   clientEnded(): void {
     if (this.#tunnel !== undefined) this.#tunnel.clientEnded();
-    else if (!(this.#buffered?.isReceived ?? this.upload.isComplete)) this.client.cut();
+    else if (!(this.#buffered ?? this.upload).isComplete) this.client.cut();
     else {
       if (this.#attempt?.response.isRelayed !== true) this.#endedAtMs = performance.now();
       this.#attempt?.clientEnded();

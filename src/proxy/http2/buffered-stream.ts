@@ -58,8 +58,8 @@ export class BufferedStream implements BufferedExchange {
     this.#uncredited = 0;
   }
 
-  bodyStored(length: number): void {
-    this.#host.request.declareLength(length);
+  beginSending(length: number | undefined): void {
+    if (length !== undefined) this.#host.request.declareLength(length);
   }
 
   forward(piece: Buffer, isLast: boolean): boolean {

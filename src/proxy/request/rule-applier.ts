@@ -1,4 +1,5 @@
 import type { ServiceMatch } from "../../routing/core/match.ts";
+import type { AppliedFilter } from "../../routing/core/service-rules.ts";
 import type { NamedService } from "../../routing/core/upstream.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
 import { outcomeOfHttpStatus } from "../core/outcome.ts";
@@ -9,6 +10,7 @@ import type { FilterChain } from "../filters/filter-chain.ts";
 import type { RequestOriginResolver } from "../limits/service-limits.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { TrustedProxies } from "./client-address.ts";
+import { filtersWithDefaultBuffer } from "./edge-filters.ts";
 import { MirrorGuards } from "./mirror-guards.ts";
 import type { ProxiedRequest } from "./proxied-request.ts";
 import { type MirrorContext, RequestMirror } from "./request-mirror.ts";
@@ -83,26 +85,35 @@ export class RuleApplier {
 
   #follow(asked: ServiceRequest, routing: RequestRouting<Exchange>, nowMs: number): void {
     const { request, exchange, refusal } = asked;
-    const { decision, target } = routing;
+    const { decision, target, service } = routing;
     const isRefused = refusal !== undefined || (request.isPublic && matchesNoRule(decision));
+    const filters =
+      request.isPublic && service !== undefined && exchange.needsBuffer === true
+        ? filtersWithDefaultBuffer(decision, service)
+        : decision.handling.filters;
     if (!isRefused) request.routed(routing);
-    if (!isRefused && routing.service === undefined) {
+    if (!isRefused && service === undefined) {
       // The backend's service may have its own rules, so route again once that service is known.
       const again = (): void => this.start(asked, this.#context.clock.nowMs());
       this.#context.wait(request, splitServiceKey(decision.backend.service), again);
-    } else if (target && decision.handling.filters && this.#router.appliesFilters?.(exchange))
-      this.#filter(asked, routing, isRefused);
+    } else if (target && filters && this.#router.appliesFilters?.(exchange))
+      this.#filter(asked, routing, filters, isRefused);
     else if (isRefused) refuse(asked);
     else this.#send(asked, routing, undefined, nowMs);
   }
 
-  #filter(asked: ServiceRequest, routing: RequestRouting<Exchange>, isRefused: boolean): void {
+  #filter(
+    asked: ServiceRequest,
+    routing: RequestRouting<Exchange>,
+    filters: readonly AppliedFilter[],
+    isRefused: boolean,
+  ): void {
     const { request, exchange, route, called } = asked;
     const { clock, origins, trustedProxies } = this.#context;
-    const { changes, handling, backend } = routing.decision;
+    const { changes, backend } = routing.decision;
     const filterContext = new FilterContext(exchange, trustedProxies, changes?.response?.added);
     const isClosed = isRefused || backend.why !== undefined;
-    this.#filters?.run(handling.filters ?? [], filterContext, isClosed, (verdict) => {
+    this.#filters?.run(filters, filterContext, isClosed, (verdict) => {
       const nowMs = clock.nowMs();
       const { claims } = filterContext;
       const limited =

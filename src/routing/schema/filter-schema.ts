@@ -214,7 +214,7 @@ export const commonFilterShape = {
   }),
   bufferBody: bufferBody.meta({
     description:
-      "Receives the whole request body before the request is sent, so that a slow client occupies no instance.",
+      "Whether every request body is received in full before the request is sent, or none is. By default, a gateway buffers ordinary bodies and streams the others.",
   }),
 };
 

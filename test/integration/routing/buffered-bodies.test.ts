@@ -1,10 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
-import { request } from "node:http";
+import { type IncomingHttpHeaders, request } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
-import type { Writable } from "node:stream";
+import type { Readable, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -27,6 +27,17 @@ async function aSite(spec: object, protocol: "http1" | "http2" = "http1") {
 interface Upload {
   readonly body: Writable;
   readonly status: Promise<number>;
+  /** The part of the response's body that has arrived. */
+  received(): string;
+}
+
+function anUpload(body: Writable, response: Promise<[number, Readable]>): Upload {
+  let received = "";
+  const status = response.then(([code, answer]) => {
+    answer.on("error", () => undefined).on("data", (part) => (received += part));
+    return code;
+  });
+  return { body, status, received: () => received };
 }
 
 const CLIENTS = {
@@ -37,12 +48,12 @@ const CLIENTS = {
       headers: { ...headers },
     });
     body.on("error", () => undefined).flushHeaders();
-    return {
+    return anUpload(
       body,
-      status: new Promise((resolve) =>
-        body.on("response", (answer) => resolve(answer.resume().statusCode ?? 0)),
+      new Promise((resolve) =>
+        body.on("response", (answer) => resolve([answer.statusCode ?? 0, answer])),
       ),
-    };
+    );
   },
   http2(address: string, headers: object = {}, path = "/"): Upload {
     const session = connectHttp2(`http://${address}`).on("error", () => undefined);
@@ -50,12 +61,12 @@ const CLIENTS = {
     const body = session
       .request({ ":path": path, ":method": "POST", ...headers })
       .on("error", () => undefined);
-    return {
+    return anUpload(
       body,
-      status: new Promise((resolve) =>
-        body.resume().on("response", (answer) => resolve(Number(answer[":status"]))),
+      new Promise((resolve) =>
+        body.on("response", (answer) => resolve([Number(answer[":status"]), body])),
       ),
-    };
+    );
   },
 };
 
@@ -165,6 +176,108 @@ describe.each(["http1", "http2"] as const)("with an %s client", (name) => {
     expect([await post(address, 200_000), await post(address, 100), mesh.seen.length]).toEqual([
       503, 200, 1,
     ]);
+  });
+
+  describe("without bufferBody", () => {
+    const JSON_TYPE = { "content-type": "application/json" };
+
+    /** A site whose server echoes each part of a body at once, and records the request heads. */
+    async function anEchoSite(spec: object = {}) {
+      const rules = [{ backends: [{ service: "echo" }] }];
+      const site = await aSite({ bufferBody: undefined, rules, ...spec });
+      const heads: IncomingHttpHeaders[] = [];
+      const server = await aServer((incoming, response) => {
+        heads.push(incoming.headers);
+        incoming.on("error", () => undefined).pipe(response);
+      });
+      await site.mesh.register("echo", server.port, {}, "echo");
+      return { ...site, heads };
+    }
+
+    test("a chunked body reaches an HTTP/1.1 instance with its length", async () => {
+      const { mesh, address } = await aSite({ bufferBody: undefined });
+      const expecting = { ...JSON_TYPE, expect: "100-continue" };
+      const bodies = [
+        [29, {}],
+        [29, expecting],
+        [3_000_000, JSON_TYPE],
+      ] as const;
+      for (const [length, headers] of bodies) {
+        expect(await post(address, length, headers)).toBe(200);
+        const seen = mesh.seen.at(-1);
+        expect([seen?.headers["content-length"], seen?.body.length]).toEqual([`${length}`, length]);
+      }
+    });
+
+    test("a slow upload occupies no instance, but a huge one, one with Expect and one with trailers stream", async () => {
+      const { address, heads } = await anEchoSite();
+      const requests = {
+        slow: { "content-length": 500_000 },
+        huge: { "content-length": 5 * 2 ** 30 },
+        expecting: { "content-length": 500_000, expect: "100-continue" },
+        trailing: { ...JSON_TYPE, trailer: "x-sum" },
+      };
+      const uploads = Object.entries(requests).map(([id, more]) => open(address, { id, ...more }));
+      for (const { body } of uploads) await write(body, "x".repeat(20_000));
+      await waitUntil(() =>
+        expect(heads.map(({ id }) => id).sort()).toEqual(["expecting", "huge", "trailing"]),
+      );
+      expect(heads.find(({ id }) => id === "expecting")?.expect).toBe("100-continue");
+      uploads[0]?.body.end("x".repeat(480_000));
+      expect(await uploads[0]?.status).toBe(200);
+      for (const { body } of uploads) body.destroy();
+    });
+
+    test("a client that waits for the answer to each message gets a stream in both directions", async () => {
+      const { address } = await anEchoSite();
+      const { body, received } = open(address, { "content-type": "application/x-ndjson" });
+      for (const lines of ["1\n", "1\n2\n", "1\n2\n3\n"]) {
+        body.write(lines.slice(-2));
+        await waitUntil(() => expect(received()).toBe(lines));
+      }
+      body.end();
+    });
+
+    test("a chunked body that outgrows the buffer, or that the disk refuses, streams whole", async () => {
+      const { address, stateDir, heads } = await anEchoSite();
+      const echoes = async (length: number): Promise<void> => {
+        const sent = randomBytes(length / 2).toString("hex");
+        const { body, received } = open(address, JSON_TYPE);
+        body.write(sent);
+        // The instance has the body although the client has not ended it.
+        await waitUntil(() => expect(received().length).toBe(length));
+        body.end("!");
+        await waitUntil(() => expect(received() === `${sent}!`).toBe(true));
+      };
+      await echoes(36_000_000);
+      rmSync(stateDir, { recursive: true });
+      writeFileSync(stateDir, "");
+      await echoes(3_000_000);
+      expect(heads.map((one) => one["transfer-encoding"])).toEqual(["chunked", "chunked"]);
+    });
+
+    test("maxBody also stops a body that has begun to stream", async () => {
+      const rules = [{ backends: [{ service: "sink" }] }];
+      const { mesh, address } = await aSite({ bufferBody: undefined, maxBody: "100kB", rules });
+      const events: string[] = [];
+      const server = await aServer((incoming) => {
+        events.push("begun");
+        incoming.resume().on("close", () => events.push(incoming.complete ? "whole" : "aborted"));
+      });
+      await mesh.register("sink", server.port, {}, "sink");
+      const { body, status } = open(address);
+      body.write("x".repeat(60_000));
+      await waitUntil(() => expect(events).toEqual(["begun"]));
+      body.end("x".repeat(60_000));
+      expect(await status).toBe(413);
+      await waitUntil(() => expect(events).toEqual(["begun", "aborted"]));
+    });
+
+    test("a body for an HTTP/2 instance is not buffered", async () => {
+      const { mesh, address } = await aSite({ bufferBody: undefined }, "http2");
+      expect(await post(address, 29, JSON_TYPE)).toBe(200);
+      expect(mesh.seen[0]?.headers["content-length"]).toBeUndefined();
+    });
   });
 
   test("a buffered body is mirrored", async () => {
