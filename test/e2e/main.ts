@@ -39,6 +39,7 @@ import { runRateLimitScenario } from "./limits/rate-limit.ts";
 import { runMaintenanceTest } from "./maintenance/maintenance.ts";
 import { runMirrorsScenario } from "./mirrors/mirrors.ts";
 import { runNemesis } from "./nemesis/nemesis.ts";
+import { runOnceTest } from "./once/once.ts";
 import { runOutcomesScenario } from "./outcomes/outcomes.ts";
 import { runThreeMachines } from "./packages/three-machines.ts";
 import { runTutorial } from "./packages/tutorial.ts";
@@ -75,6 +76,7 @@ const RUNS: Readonly<
   reload: runReloadScenario,
   drain: runDrainTest,
   maintenance: runMaintenanceTest,
+  once: runOnceTest,
   sessions: runSessionCookieTest,
   replicas: runReplicaFaultTest,
   rebalance: runRebalanceTest,

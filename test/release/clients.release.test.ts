@@ -7,6 +7,8 @@ testRun("e2e xds-deploy", LANGUAGES);
 
 testRun("e2e frameworks", programs("python3", "go"));
 
+testRun("e2e once", programs("curl", "chromium", "go", "java", "nginx", "python3"));
+
 testRun("e2e differential", programs("mvn", "micromamba"));
 
 testRun("e2e mirrors", programs("go", "mvn", "etcd"));
