@@ -49,6 +49,10 @@ export class EndpointCache implements WatchedServices {
     if (!this.#services.has(key)) this.#add(key);
   }
 
+  forget(key: ServiceKey): void {
+    this.#services.delete(key);
+  }
+
   apply(update: WatchUpdate, epoch: number): EndpointUpdateResult | undefined {
     if (update.type === "service") this.#recorded(update);
     if (update.type !== "endpoints") return undefined;

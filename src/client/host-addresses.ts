@@ -60,6 +60,11 @@ export class HostAddresses {
     return this.#addresses;
   }
 
+  /** Returns the known addresses of a host name that some service uses. */
+  of(name: string): readonly string[] | undefined {
+    return this.#addresses.get(name);
+  }
+
   stop(): void {
     for (const service of this.#names.keys()) this.use(service, []);
   }

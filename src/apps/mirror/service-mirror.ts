@@ -7,6 +7,7 @@ import {
   renewImportedLeases,
   rethrowUnlessNotFound,
 } from "../../client/copied-instances.ts";
+import { DrainHolds, type ExternalListing } from "../../client/core/drain-holds.ts";
 import { type DesiredEntries, OneWayMirror } from "../../client/core/one-way.ts";
 import { MirrorRunner } from "../../client/mirror-runner.ts";
 import { whyAnonymousIsRefused } from "../../identity/core/anonymous-access.ts";
@@ -19,7 +20,6 @@ import type { DeliveredResource } from "../../shared/core/resource.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { ClientCacheWait } from "./client-cache-wait.ts";
-import { DrainHolds, UNKNOWN_LISTING } from "./core/drain-holds.ts";
 import { FolderListing } from "./core/folder-listing.ts";
 import { chooseFormat, type FormatChoice } from "./core/format-choice.ts";
 import {
@@ -29,6 +29,7 @@ import {
   unreadableEntries,
 } from "./core/mirror-problems.ts";
 import {
+  endpointAddressKeys,
   entriesToExport,
   exportedEntries,
   importedEndpoints,
@@ -47,6 +48,13 @@ import type { StoreSession } from "./entry-store.ts";
 
 /** How long a finished or failed write may take to appear in the listing. */
 const WRITE_VISIBLE_MS = 5_000;
+
+const LISTING: ExternalListing = {
+  addressKeysOf: endpointAddressKeys,
+  incomplete: "the mirror is waiting for Weir's complete list of instances",
+  unknown: "the mirror cannot read this path; see the mirror's log",
+  cached: (ms) => `clients may cache the removed entry for ${ms / 1_000} s (--client-cache)`,
+};
 
 /** `to` copies Weir's instances to the external registry, `from` imports into Weir, and `both` does both. */
 export type MirrorDirection = "to" | "from" | "both";
@@ -73,7 +81,7 @@ export interface ServiceMirrorOptions {
 /** Synchronizes one Weir service with one folder of an external registry. */
 export class ServiceMirror {
   readonly mirrored: MirroredService;
-  readonly holds = new DrainHolds();
+  readonly holds = new DrainHolds(LISTING);
   readonly #retained = new RetainedLists();
   readonly #options: ServiceMirrorOptions;
   readonly #toStore: MirrorRunner;
@@ -342,7 +350,7 @@ export class ServiceMirror {
 
   /** Explains why the external registry's clients may still depend on a draining or removed endpoint. */
   #whyNeeded(endpoint: Endpoint, isIdReused?: boolean): string | undefined {
-    if (!this.#isCurrent || this.#entries === undefined) return UNKNOWN_LISTING;
+    if (!this.#isCurrent || this.#entries === undefined) return LISTING.unknown;
     if (this.#unseenWrites.has(`${this.mirrored.mark}${endpoint.id}`))
       return "a write of the instance's entry may still take effect";
     this.#listing ??= new FolderListing(this.#effective, this.#entries);

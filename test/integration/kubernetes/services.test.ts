@@ -13,6 +13,7 @@ import { ENDPOINT_SLICE } from "../../../src/shared/kubernetes/core/endpoint-tra
 import { POD_KIND } from "../../../src/shared/kubernetes/core/pod-readiness.ts";
 import { SERVICE_KIND } from "../../../src/shared/kubernetes/core/service-selector.ts";
 import type { Clock } from "../../../src/shared/timing/clock.ts";
+import { repeatEvery } from "../../../src/shared/timing/repeat.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import {
   aControlPlane,
@@ -48,9 +49,13 @@ class AcceleratedClock implements Clock {
     });
   }
 
-  /** Lets controllers reconcile, skips past their grace period, and lets them reconcile again. */
-  async skipGracePeriod(): Promise<void> {
-    for (const ms of [0, 31_000]) {
+  skipGracePeriod(): Promise<void> {
+    return this.skip(31_000);
+  }
+
+  /** Lets controllers reconcile, jumps forward, and lets them reconcile again. */
+  async skip(skippedMs: number): Promise<void> {
+    for (const ms of [0, skippedMs]) {
       this.#skippedMs += ms;
       const enough = this.#tickCount + 3;
       await waitUntil(() => expect(this.#tickCount).toBeGreaterThanOrEqual(enough));
@@ -122,7 +127,19 @@ async function aFixture() {
     instanceId,
     registrationId: "",
   });
-  const parts = { kubernetes, plane, api, clock, warnings, hosts };
+
+  /** Drains an instance until the outcome and its details match, while the controllers' waits pass. */
+  async function drained(instanceId: string, expected: RegExp, service = "shop"): Promise<void> {
+    await waitUntil(async () => {
+      const request = { lease: { ...lease(instanceId), service }, deadlineMs: 1 };
+      await api.registry.drain(request);
+      await clock.skip(4_000);
+      const { outcome, pending } = await api.registry.drain(request);
+      expect(`${outcome}: ${pending.map(({ detail }) => detail).join("; ")}`).toMatch(expected);
+    });
+  }
+
+  const parts = { kubernetes, plane, api, clock, warnings, hosts, drained };
   return { ...parts, aController, inWeir, inKubernetes, register, lease };
 }
 
@@ -273,6 +290,56 @@ test("an EndpointSlice is kept until its replacement has been written [full]", a
   kubernetes.intercept = () => undefined;
   await clock.skipGracePeriod();
   await inKubernetes("2001:db8::50");
+});
+
+test("a drain waits until the EndpointSlice no longer has the instance as ready", async () => {
+  const { kubernetes, aController, inKubernetes, register, drained } = await aFixture();
+  kubernetes.put(SERVICE_KIND, aService("shop", EXPORTED));
+  await register("vm", "192.0.2.50");
+  await register("vm2", "192.0.2.51");
+  aController();
+  await inKubernetes("192.0.2.50 192.0.2.51");
+  kubernetes.intercept = ({ method }) =>
+    method === "PATCH" ? kubernetesErrorReply(403, "no quota") : undefined;
+  await drained("vm", /^deadline: .*still lists the instance as ready/);
+  kubernetes.intercept = () => undefined;
+  await drained("vm", /^safe: .*may have kept a connection/);
+  await inKubernetes("192.0.2.50! 192.0.2.51");
+});
+
+test("a drain waits while kube-proxy has no other endpoint, but only for an exported Service [full]", async () => {
+  const { kubernetes, aController, inKubernetes, register, drained } = await aFixture();
+  kubernetes.put(SERVICE_KIND, aService("shop", EXPORTED));
+  await register("vm", "192.0.2.50");
+  await register("vm", "192.0.2.70", { service: "cart" });
+  aController();
+  await inKubernetes("192.0.2.50");
+  await drained("vm", /^safe: $/, "cart");
+  await drained("vm", /^deadline: no other instance can take the requests[^;]*; start[^;]*$/);
+  // A pod of another cluster is a replacement for agents, but is never exported.
+  await register("w1", "192.0.2.60", { metadata: new Map([["kubernetes.pod", "w1"]]) });
+  await drained("vm", /^deadline: .*has no other ready endpoint/);
+  kubernetes.put(ENDPOINT_SLICE, aSlice("shop-a", "p1"));
+  await drained("vm", /^safe: .+/);
+  kubernetes.put(SERVICE_KIND, aService("shop", {}));
+  await drained("w1", /^safe: $/);
+});
+
+test("a drain waits for a stopped controller, until another controller has updated the EndpointSlice [full]", async () => {
+  const { kubernetes, clock, aController, inKubernetes, register, drained } = await aFixture();
+  kubernetes.put(SERVICE_KIND, aService("shop", EXPORTED));
+  await register("vm", "192.0.2.50");
+  await register("vm2", "192.0.2.51");
+  await register("vm3", "192.0.2.52");
+  const first = aController();
+  await drained("vm3", /^safe: .+/);
+  await first.stop();
+  // `skip` counts ticks, and no controller is left to cause them.
+  onTestFinished(repeatEvery(clock, 1_000, () => undefined));
+  await drained("vm", /^deadline: .*disconnected/);
+  aController();
+  await drained("vm", /^safe: .+/);
+  await inKubernetes("192.0.2.50! 192.0.2.51 192.0.2.52!");
 });
 
 test("a restarted controller keeps a Service imported until it knows whether the Service is still needed [full]", async () => {

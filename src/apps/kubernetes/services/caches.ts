@@ -30,6 +30,7 @@ export interface WeirSlice {
   readonly service: ServiceKey;
   readonly name: string;
   readonly content: string;
+  readonly listed: CachedSlice;
 }
 
 type Change<Kept> = (key: string, kept: Kept | undefined, former: Kept | undefined) => void;
@@ -154,5 +155,5 @@ export const FRESH_LISTS_MS = 10_000;
 function ownSlice(slice: SliceObject): WeirSlice {
   const { namespace, name, labels } = slice.metadata;
   const service = `${namespace}/${labels?.[SERVICE_NAME_LABEL]}` as ServiceKey;
-  return { service, name, content: serializeSlice(slice) };
+  return { service, name, content: serializeSlice(slice), listed: toCachedSlice(slice) };
 }

@@ -4,6 +4,7 @@ import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { ServiceSyncContext, WeirSlice } from "./caches.ts";
 import { exportedSlices, nonKubernetesEndpoints } from "./core/exported-slices.ts";
+import type { SliceObject } from "./core/objects.ts";
 import { ServiceWriter } from "./service-writer.ts";
 import { SliceWriter } from "./slice-writer.ts";
 
@@ -40,6 +41,19 @@ export class ServiceExporter {
       ...(one.wanted?.slices.values() ?? []),
     ]);
     return slices.reduce((sum, { endpoints }) => sum + (endpoints?.length ?? 0), 0);
+  }
+
+  /** The exported services, and those whose slices have not been removed yet. */
+  get servicesWithSlices(): Iterable<ServiceKey> {
+    return this.#slices.keys();
+  }
+
+  /** Returns the slices that the exporter would write for these endpoints. */
+  slicesFor(key: ServiceKey, endpoints: readonly Endpoint[]): SliceObject[] {
+    const service = this.#exported(key);
+    if (service === undefined) return [];
+    const { slices } = exportedSlices(key, service, endpoints, (host) => this.#hosts.of(host));
+    return [...slices.values()];
   }
 
   /** Services and slices that could not be written, with the reason. */

@@ -4,6 +4,7 @@ import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import type { ControllerDependencies, ControllerPart } from "../controller-part.ts";
 import { API_SERVER_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
 import { ClusterCache, MeshCache } from "./caches.ts";
+import { ExportDrains } from "./export-drains.ts";
 import { ServiceExporter } from "./exporter.ts";
 import { ServiceImporter } from "./importer.ts";
 import { ImportedLeaseRenewer } from "./leases.ts";
@@ -42,6 +43,7 @@ class Services implements ServiceSync {
   #clusterName: string | undefined;
   #importer: ServiceImporter | undefined;
   #exporter: ServiceExporter | undefined;
+  #drains: ExportDrains | undefined;
   #problems: ReadonlySet<string> = new Set();
 
   constructor(
@@ -132,7 +134,8 @@ class Services implements ServiceSync {
 
   async stop(): Promise<void> {
     this.#cancel();
-    for (const part of [this.#leases, this.#cluster, this.#importer, this.#exporter]) part?.stop();
+    for (const part of [this.#leases, this.#cluster, this.#importer, this.#exporter, this.#drains])
+      part?.stop();
     await this.#mesh.stop();
   }
 
@@ -141,6 +144,7 @@ class Services implements ServiceSync {
       this.#begin();
     this.#importer?.work();
     this.#exporter?.work();
+    this.#drains?.work();
     void this.#leases.work();
     this.#reportProblems();
   }
@@ -152,6 +156,7 @@ class Services implements ServiceSync {
     this.#clusterName = clusterName;
     this.#importer = new ServiceImporter(sides, this.#required);
     this.#exporter = new ServiceExporter(sides, this.#settings.exportServices);
+    this.#drains = new ExportDrains(this.#settings.controlPlane, sides, this.#exporter);
     this.#deps.log.info({ cluster: clusterName }, "copying services");
   }
 

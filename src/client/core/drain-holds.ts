@@ -1,6 +1,5 @@
-import type { Endpoint } from "../../../shared/core/endpoint.ts";
-import { registrationKey } from "../../../shared/core/registration-key.ts";
-import { endpointAddressKeys } from "./mirrored-service.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
+import { registrationKey } from "../../shared/core/registration-key.ts";
 
 interface Hold {
   readonly endpoint: Endpoint;
@@ -13,8 +12,16 @@ interface Hold {
 /** Explains why the external registry's clients may depend on an endpoint; `undefined` if they do not. */
 export type ListingCheck = (endpoint: Endpoint, isIdReused?: boolean) => string | undefined;
 
-/** The result of a `ListingCheck` that knows nothing. It does not revoke an earlier release. */
-export const UNKNOWN_LISTING = "the mirror cannot read this path; see the mirror's log";
+/** How an external registry identifies endpoints, and the reasons that a drain shows for it. */
+export interface ExternalListing {
+  addressKeysOf(endpoint: Endpoint): string[];
+  /** The reason until Weir's list of the service is known. */
+  readonly incomplete: string;
+  /** The result of a `ListingCheck` that knows nothing. It does not revoke an earlier release. */
+  readonly unknown: string;
+  /** The reason while clients may still use a list with the endpoint. */
+  cached(cacheMs: number): string;
+}
 
 /** Limits the memory for removed endpoints during a long outage of the external registry. */
 const MAX_RETIRED = 1_000;
@@ -24,9 +31,14 @@ const MAX_RETIRED = 1_000;
  * is released when that registry has not listed it for as long as clients cache their lists.
  */
 export class DrainHolds {
+  readonly #listing: ExternalListing;
   #endpoints: readonly Endpoint[] | undefined;
   #retired: readonly Endpoint[] = [];
   #holds = new Map<string, Hold>();
+
+  constructor(listing: ExternalListing) {
+    this.#listing = listing;
+  }
 
   /** The endpoints that Weir has removed, and that are still held. */
   get retired(): readonly Endpoint[] {
@@ -43,7 +55,7 @@ export class DrainHolds {
     if (hold !== undefined) return hold.reason;
     // Until Weir's list is known, any endpoint may be listed.
     const mayBeListed = this.#endpoints?.some((one) => registrationKey(one) === key) ?? true;
-    return mayBeListed ? "the mirror is waiting for Weir's complete list of instances" : undefined;
+    return mayBeListed ? this.#listing.incomplete : undefined;
   }
 
   /** @returns the endpoints that were newly held or released, or whose reason has changed */
@@ -57,20 +69,22 @@ export class DrainHolds {
     const retired = [...this.#retired, ...(this.#endpoints ?? [])]
       .filter((one) => !present.has(registrationKey(one)))
       .slice(-MAX_RETIRED);
+    const listing = this.#listing;
+    const entryKeys = (one: Endpoint): string[] => [one.id, ...listing.addressKeysOf(one)];
     const taken = new Set(retired.length > 0 ? endpoints.flatMap(entryKeys) : []);
     const former = this.#holds;
     const next = (endpoint: Endpoint, why: string | undefined): Hold => {
       const hold = former.get(registrationKey(endpoint));
       const wasReleased = hold !== undefined && hold.reason === undefined;
-      if (wasReleased && (why === undefined || why === UNKNOWN_LISTING)) return hold;
+      if (wasReleased && (why === undefined || why === listing.unknown)) return hold;
       const unlistedSinceMs = why === undefined ? (hold?.unlistedSinceMs ?? nowMs) : undefined;
       const isReleased = unlistedSinceMs !== undefined && nowMs - unlistedSinceMs >= cacheMs;
-      const cached = `clients may cache the removed entry for ${cacheMs / 1_000} s (--client-cache)`;
+      const cached = listing.cached(cacheMs);
       return { endpoint, unlistedSinceMs, reason: isReleased ? undefined : (why ?? cached) };
     };
     // An entry with a successor's address is the successor's. An entry with only its id may still have the old address.
     const whyStillListed = (one: Endpoint): string | undefined =>
-      endpointAddressKeys(one).some((key) => taken.has(key))
+      listing.addressKeysOf(one).some((key) => taken.has(key))
         ? undefined
         : whyListed(one, taken.has(one.id));
     const holds = [
@@ -89,8 +103,4 @@ export class DrainHolds {
       })
       .map(({ endpoint }) => endpoint);
   }
-}
-
-function entryKeys(endpoint: Endpoint): string[] {
-  return [endpoint.id, ...endpointAddressKeys(endpoint)];
 }
