@@ -16,7 +16,10 @@ async function aFixture(spec: object | undefined) {
         namespace: "shop",
         name,
         labels: { "weir.mesh/agent": "true", color },
-        annotations: { "weir.mesh/service": "site", "weir.mesh/while-selected": whileSelected },
+        annotations: {
+          "weir.mesh/service": "site",
+          ...(whileSelected && { "weir.mesh/while-selected": whileSelected }),
+        },
       },
       spec: { containers: [] },
     }).metadata as { uid?: string };
