@@ -6,10 +6,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 )
 
@@ -57,6 +59,34 @@ func parseIdentity(body []byte) (*savedIdentity, error) {
 	// X509KeyPair leaves this field empty under some GODEBUG settings.
 	saved.pair.Leaf, err = x509.ParseCertificate(saved.pair.Certificate[0])
 	return saved, err
+}
+
+// namespace returns the namespace of the identity's services, or "" if it has none or several.
+// src/shared/core/own-namespace.ts defines the rule.
+func (s *savedIdentity) namespace() string {
+	found := ""
+	for _, text := range s.Certificates {
+		block, _ := pem.Decode([]byte(text))
+		if block == nil {
+			continue
+		}
+		leaf, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			continue
+		}
+		for _, id := range leaf.URIs {
+			rest, isService := strings.CutPrefix(id.Path, "/ns/")
+			if id.Scheme != "spiffe" || !isService {
+				continue
+			}
+			namespace, _, _ := strings.Cut(rest, "/")
+			if found != "" && found != namespace {
+				return ""
+			}
+			found = namespace
+		}
+	}
+	return found
 }
 
 // with returns a copy in which some top-level fields are replaced.

@@ -53,7 +53,7 @@ type Instance struct {
 	Address string
 	// ID defaults to ADDRESS:PORT.
 	ID string
-	// Namespace defaults to WEIR_NAMESPACE.
+	// Namespace defaults to WEIR_NAMESPACE, and then to the namespace of the identity.
 	Namespace string
 	// Protocol is "http1" (the default), "http2", "grpc" or "tcp".
 	Protocol string
@@ -112,6 +112,9 @@ func Register(ctx context.Context, instance Instance) (*Registration, error) {
 	message, err := instance.message(ctx, &plane)
 	if err != nil {
 		return nil, err
+	}
+	if message.Namespace == "" && identity != nil {
+		message.Namespace = identity.current.Load().namespace()
 	}
 	r := &Registration{
 		plane:        &plane,

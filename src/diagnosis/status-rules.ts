@@ -1,6 +1,6 @@
 import { formatCountOf } from "../shared/core/counted.ts";
 import { type ServiceKey, splitServiceKey } from "../shared/core/names.ts";
-import { FOREIGN_NAMESPACE_CHECK, SEVERAL_ADDRESSES_CHECK } from "../shared/core/status-report.ts";
+import { SEVERAL_ADDRESSES_CHECK } from "../shared/core/status-report.ts";
 import { OTHER_SERVICES_LABEL } from "../telemetry/core/unknown-services.ts";
 import type { MeshFacts } from "./facts.ts";
 import {
@@ -78,46 +78,25 @@ export const STATUS_RULES: readonly DiagnosisRule[] = [
         ),
   },
   {
-    id: FOREIGN_NAMESPACE_CHECK,
-    severity: "warning",
-    title: "A service resolves service names outside its own namespace",
-    why: "A call to a name without a namespace reaches another environment, for example production instead of staging.",
-    find: (facts) =>
-      findSetupWarnings(
-        facts,
-        FOREIGN_NAMESPACE_CHECK,
-        (namespace) =>
-          `weir agent --namespace ${namespace} ...    # and call the services of other namespaces as SERVICE.NAMESPACE.weir`,
-      ),
-  },
-  {
     id: SEVERAL_ADDRESSES_CHECK,
     severity: "info",
     title: "An instance's host name has several addresses",
     why: "Weir treats the name as one instance, so it does not balance requests across the addresses or check the health of each.",
-    find: (facts) =>
-      findSetupWarnings(
-        facts,
-        SEVERAL_ADDRESSES_CHECK,
-        () =>
-          "weir agent --address IP ...    # register each address as an instance, unless the name belongs to a load balancer",
-      ),
+    find: findSeveralAddresses,
   },
 ];
 
-function findSetupWarnings(
-  { reported }: MeshFacts,
-  check: string,
-  fixOf: (namespace: string) => string,
-): RuleViolation[] | undefined {
+function findSeveralAddresses({ reported }: MeshFacts): RuleViolation[] | undefined {
   if (reported === undefined) return undefined;
-  const found = reported.setupWarnings.filter((warning) => warning.check === check);
+  const found = reported.setupWarnings.filter(
+    (warning) => warning.check === SEVERAL_ADDRESSES_CHECK,
+  );
   return Array.from(
     Map.groupBy(found, ({ service }) => service),
     ([service, warnings]) => ({
       subject: subjectOf(service),
       what: `${toSentence(warnings[0]?.detail ?? "")} Reported by ${abbreviateList([...new Set(warnings.map(({ agentId }) => agentId))])}.`,
-      fix: fixOf(splitServiceKey(service as ServiceKey).namespace),
+      fix: "weir agent --address IP ...    # register each address as an instance, unless the name belongs to a load balancer",
     }),
   );
 }

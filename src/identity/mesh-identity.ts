@@ -1,4 +1,5 @@
 import type { ServiceKey } from "../shared/core/names.ts";
+import { servicesOfIds } from "../shared/core/own-namespace.ts";
 import type { ClusterTrust } from "../shared/core/trust.ts";
 
 /** A service of another region that calls an inbound port. */
@@ -44,4 +45,9 @@ export interface MeshIdentity {
   whyUnusable?(): string | undefined;
   /** Calls `listener` after the SVIDs or the trust bundle are replaced. @returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
+}
+
+/** Returns the services that a program has joined the mesh for. */
+export function certifiedServices(identity: MeshIdentity | undefined): ServiceKey[] {
+  return servicesOfIds(identity?.svids().map(({ id }) => id) ?? []);
 }

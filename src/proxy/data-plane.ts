@@ -25,13 +25,12 @@ import {
   STARTING_PROBE_STATE,
 } from "../shared/core/probe-state.ts";
 import { parseSpiffeId } from "../shared/core/spiffe-id.ts";
-import type { FailoverReport, LocalStatus, SetupWarning } from "../shared/core/status-report.ts";
+import type { FailoverReport, LocalStatus } from "../shared/core/status-report.ts";
 import { VersionVector } from "../shared/core/version-vector.ts";
 import type { LocalNetwork } from "../shared/network/local-network-types.ts";
 import type { Prober, ViaAgentProber } from "../shared/probe/prober.ts";
 import { repeatTogether } from "../shared/timing/repeat.ts";
 import type { RetriedSave } from "../shared/timing/retried-save.ts";
-import { foreignNamespaceWarning } from "./core/foreign-namespace.ts";
 import type { DataPlaneOptions } from "./data-plane-options.ts";
 import { FailoverMonitor } from "./failover/failover-monitor.ts";
 import type { FilterDependencies } from "./filters/filter-dependencies.ts";
@@ -128,7 +127,6 @@ export class DataPlane {
   readonly #failoverMonitor: FailoverMonitor;
   #failovers: readonly FailoverReport[] = [];
   #saveError = "";
-  #namespaceWarning: SetupWarning | undefined;
   #cancelTraffic: () => void = () => undefined;
 
   /** The cached result of `caller`, which rules may need for every request. */
@@ -290,7 +288,6 @@ export class DataPlane {
     });
     this.security?.start();
     this.#watch.start();
-    this.#reviewNamespace();
     this.#cancelTraffic = repeatTogether(clock, TRAFFIC_MS, () => {
       // Reset the counts even while disconnected, because old counts would not match the callers' current reports.
       const served = this.#options.takeServed?.() ?? [];
@@ -304,7 +301,6 @@ export class DataPlane {
       });
       this.#watch?.reportDemand(() => limits.takeDemand());
       this.reviewBackupMoves();
-      this.#reviewNamespace();
       this.table.review(clock.nowMs());
       this.#failoverMonitor.review(clock.nowMs());
       this.#reportWithFailovers();
@@ -453,20 +449,6 @@ export class DataPlane {
     return knowsNothing ? [...missing, `no service is known yet (${server})`] : missing;
   }
 
-  #reviewNamespace(): void {
-    const { config, gatewayRoute } = this.#options;
-    // A worker leaves the warning to its primary process, and a gateway resolves names in its Route's namespace.
-    if (this.#announced === undefined || gatewayRoute !== undefined) return;
-    const caller = this.caller();
-    const warning = foreignNamespaceWarning(
-      caller === "" ? this.#ownServices() : [caller],
-      config.namespace,
-    );
-    if (warning !== undefined && warning.detail !== this.#namespaceWarning?.detail)
-      this.#deps.log.warn({ check: warning.check }, warning.detail);
-    this.#namespaceWarning = warning;
-  }
-
   #reportWithFailovers(changed?: ServiceKey): void {
     const failovers = this.#failoverMonitor.reports(changed);
     this.#failovers = this.#watch?.shareFailovers?.(failovers) ?? failovers;
@@ -505,7 +487,7 @@ export class DataPlane {
       ),
       closedPorts: status?.closedPorts() ?? [],
       saveError: this.#saveError,
-      setupWarnings: [this.#namespaceWarning ?? [], status?.setupWarnings() ?? []].flat(),
+      setupWarnings: status?.setupWarnings() ?? [],
       dockerProblems: status?.dockerProblems() ?? [],
       failovers: this.#failovers,
       backupMoves: this.#backupMoves,

@@ -164,6 +164,7 @@ export const dataPlaneShape = {
   namespace: setting(
     nameField.default("default"),
     "<name> namespace to use for service names that do not include a namespace",
+    { default: "the namespace of the own services or the identity, otherwise default" },
   ),
   locality: setting(
     locality.prefault({}),

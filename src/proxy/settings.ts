@@ -2,6 +2,7 @@ import { parseBalancing } from "../balancing/core/balancing.ts";
 import { invariant } from "../shared/core/invariant.ts";
 import type { PodPlace } from "../shared/core/kubernetes-traffic.ts";
 import { type ServiceKey, serviceKey } from "../shared/core/names.ts";
+import { namespaceForName } from "../shared/core/own-namespace.ts";
 import { DEFAULT_RETRY_BUDGET } from "./core/retry-budget.ts";
 import { type DataPlaneSettings, DEFAULT_REQUEST_TIMEOUT_MS } from "./settings-schema.ts";
 import type { ServiceSettings } from "./upstream/upstream-service.ts";
@@ -46,10 +47,10 @@ export function toWatchPlan({ namespace, subscribe, services }: DataPlaneSetting
   };
 }
 
-/** Splits `shop/orders` into namespace and service. A bare `orders` gets the given namespace. */
+/** Splits `shop/orders` into namespace and service. A bare `orders` gets the given namespace. @throws MeshError */
 export function splitServiceName(text: string, namespace: string) {
   const slash = text.indexOf("/");
-  if (slash === -1) return { namespace, service: text };
+  if (slash === -1) return { namespace: namespaceForName(text, namespace), service: text };
   return { namespace: text.slice(0, slash), service: text.slice(slash + 1) };
 }
 

@@ -52,6 +52,9 @@ class Identity:
         with self._files:
             self._stopped.set()
 
+    def namespace(self) -> str:
+        return self._current.namespace()
+
     def tls(self) -> Tls:
         return self._reload().tls
 

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import re
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -42,6 +43,18 @@ class SavedIdentity:
         signed_at = leaf.not_valid_before_utc.timestamp() + BACKDATING_SECONDS
         self.issued_at: float = fields.get("issuedAtMs", 0) / 1000 or signed_at
         self.lifetime = max(1, self.expires_at - self.issued_at)
+
+    def namespace(self) -> str:
+        """Returns the namespace of the identity's services, or "" if it has none or several."""
+        found = {
+            match[1]
+            for text in self.fields["certificates"]
+            for extension in x509.load_pem_x509_certificate(text.encode()).extensions
+            if isinstance(extension.value, x509.SubjectAlternativeName)
+            for uri in extension.value.get_values_for_type(x509.UniformResourceIdentifier)
+            if (match := re.match("spiffe://[^/]+/ns/([^/]+)/svc/", uri))
+        }
+        return found.pop() if len(found) == 1 else ""
 
 
 def read_identity(directory: Path) -> SavedIdentity:

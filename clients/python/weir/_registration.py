@@ -52,7 +52,8 @@ def register(
     """Registers an instance, and renews its lease in a background thread until the registration is closed.
 
     `address` defaults to the network interface that reaches the control plane, `id` to ADDRESS:PORT, and `namespace`
-    to WEIR_NAMESPACE. Raises RegistrationError if the instance is refused, or not accepted within `timeout` seconds.
+    to WEIR_NAMESPACE or the identity's namespace. Raises RegistrationError if the instance is refused, or not accepted
+    within `timeout` seconds.
     """
     control_plane = control_plane or ControlPlane.from_environment()
     labels = [text for label in (metadata or {}).items() for text in label]
@@ -112,6 +113,8 @@ class Registration:
         self.warnings = []
         self._control_plane = control_plane
         self._identity = open_identity(control_plane)
+        if self._identity is not None:
+            instance.namespace = instance.namespace or self._identity.namespace()
         self._connection = Connection(control_plane, self._identity, random.randrange(len(control_plane.addresses)))
         # One name can stand for several replicas.
         self._attempts = max(3, len(control_plane.addresses))

@@ -10,6 +10,7 @@ import {
 import { type DockerConfig, dockerConfig, dockerSchema } from "./docker/config.ts";
 import { gatewaySchema } from "./gateway/config.ts";
 import { type MachineConfig, machineConfig } from "./machine/config.ts";
+import { configWithOpenNames, type OwnNamespaces } from "./runtime/own-names.ts";
 import { type SidecarConfig, sidecarConfig } from "./sidecar/config.ts";
 import type { StandaloneConfig } from "./standalone/config.ts";
 
@@ -36,12 +37,23 @@ export function agentConfigFrom(input: AgentConfigInput): AgentConfig {
       "cannot be used with --docker, because containers reach outside hosts without the agent; use a firewall";
     throw settingsError([{ path: ["refuseOutsideHosts"], description }], parsed.placeOf);
   }
-  if (docker !== undefined)
-    return dockerConfig(docker, all, programs ?? [], origin, joined !== undefined);
-  if (programs !== undefined) return machineConfig(all, programs, origin, joined !== undefined);
-  const { sidecar, ...settings } = joined ? withPortDerivedDefaults(joined, all, isDefault) : all;
-  const config = applicationConfig(settings, origin, joined);
-  if (sidecar === undefined) return { ...config, role: "standalone" };
-  const instances = joined ? [...settings.instances, joined] : settings.instances;
-  return sidecarConfig(config, sidecar, instances);
+  const build = ({ called, registered }: OwnNamespaces): AgentConfig => {
+    // Each program or container calls names in the namespace of its own service.
+    const machine = { ...all, namespace: registered };
+    if (docker !== undefined)
+      return dockerConfig(docker, machine, programs ?? [], origin, joined !== undefined);
+    if (programs !== undefined)
+      return machineConfig(machine, programs, origin, joined !== undefined);
+    const named = { ...all, namespace: called };
+    const { sidecar, ...settings } = joined
+      ? withPortDerivedDefaults(joined, named, isDefault)
+      : named;
+    const config = applicationConfig(settings, origin, joined, registered);
+    if (sidecar === undefined) return { ...config, role: "standalone" };
+    const instances = joined ? [...settings.instances, joined] : settings.instances;
+    return sidecarConfig(config, sidecar, instances);
+  };
+  if (!isDefault("namespace")) return build({ called: all.namespace, registered: all.namespace });
+  const served = [...all.instances, ...(joined ? [joined] : [])].map(({ service }) => service);
+  return configWithOpenNames(served, build);
 }

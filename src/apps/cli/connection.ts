@@ -4,7 +4,7 @@ import type { ControlPlaneAccessSettings } from "../../client/control-plane-acce
 import { withElectionRetries } from "../../client/election-retries.ts";
 import { withFailover } from "../../client/failover.ts";
 import { parseHostPort as readHostPort } from "../../shared/core/host-port.ts";
-import { DEFAULT_NAMESPACE } from "../../shared/core/names.ts";
+import { namespaceForName, ownNamespace } from "../../shared/core/own-namespace.ts";
 import { NO_IDENTITY } from "../../shared/core/trust.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
@@ -74,7 +74,10 @@ export function addControlPlaneOptions(command: Command): Command {
     )
     .option("--insecure", "allow sending the bearer token to another machine without TLS")
     .optionsGroup(GENERAL_HELP_GROUP)
-    .option("-n, --namespace <name>", "namespace of the service (env: WEIR_NAMESPACE)")
+    .option(
+      "-n, --namespace <name>",
+      "namespace of the service; defaults to that of a service identity, otherwise `default` (env: WEIR_NAMESPACE)",
+    )
     .optionsGroup("Options:");
 }
 
@@ -174,6 +177,14 @@ export function namespaceOf({ env }: CliContext, options: AccessOptions): string
   return options.namespace ?? (env["WEIR_NAMESPACE"] || undefined);
 }
 
+/** The namespace of short names. It is `SEVERAL_NAMESPACES` if the identity has several, and none is chosen. */
+export function shortNameNamespace(context: CliContext, options: AccessOptions): string {
+  return (
+    namespaceOf(context, options) ??
+    ownNamespace(context.identityServices(accessSettingsOf(context, options)))
+  );
+}
+
 /** Parses a service argument: `orders`, or `shop/orders` with a namespace. */
 export function parseServiceArgument(
   context: CliContext,
@@ -181,8 +192,11 @@ export function parseServiceArgument(
   text: string,
 ): { namespace: string; service: string } {
   const slash = text.indexOf("/");
-  const asked = namespaceOf(context, options);
-  if (slash < 0) return { namespace: asked ?? DEFAULT_NAMESPACE, service: text };
+  if (slash < 0)
+    return {
+      namespace: namespaceForName(text, shortNameNamespace(context, options)),
+      service: text,
+    };
   const namespace = text.slice(0, slash);
   if (options.namespace !== undefined && options.namespace !== namespace) {
     throw new UsageError(`${text} names another namespace than --namespace ${options.namespace}`);

@@ -2,6 +2,7 @@ import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
 import type { ControlPlaneAccessSettings } from "../../client/control-plane-access.ts";
 import type { ControlPlaneClient } from "../../client/control-plane-client.ts";
 import type { PortInspector } from "../../diagnosis/check-probe.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
 import type { StopSignal } from "../../shared/core/signals.ts";
 import type { KubernetesApi } from "../../shared/kubernetes/kubernetes-api-types.ts";
 import type { LocalNetwork } from "../../shared/network/local-network-types.ts";
@@ -59,6 +60,8 @@ export interface CliContext {
   ): Promise<ControlPlaneAccessSettings>;
   /** The control plane addresses that `weir join` stored with the configured identity, if any. */
   joinedServers(access: ControlPlaneAccessSettings): readonly string[];
+  /** The services of the configured identity or client certificate, if any. */
+  identityServices(access: ControlPlaneAccessSettings): readonly ServiceKey[];
   newId(): string;
   /** Sends a test message over each channel of an alarms file, by name. @throws MeshError INVALID_ARGUMENT */
   testAlarms(path: string, cluster: string): Promise<ReadonlyMap<string, SendResult>>;

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 import { readTextFile } from "../../shared/files/text-file.ts";
+import { identityServices } from "./identity/io/identity-services.ts";
 import "../../shared/process/no-debugger.ts";
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
@@ -183,6 +184,7 @@ const context: CliContext = {
   openMethods,
   withIdentity,
   joinedServers,
+  identityServices,
   localIdentity: async () =>
     (await import("./identity/io/local-identity.ts")).createIdentityStore(systemClock, await log()),
   checkProbe: async () => (await import("./check/system-check-probe.ts")).socketCheckProbe,

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { DEFAULT_NAMESPACE } from "../../shared/core/names.ts";
+import { namespaceForName } from "../../shared/core/own-namespace.ts";
 import type { MigrationConfig, SourceRegistry } from "../mirror/config.ts";
 import type { ServiceMigrationPlan } from "../mirror/core/service-move.ts";
 import type { MigrationPlan } from "../mirror/main.ts";
@@ -8,7 +8,7 @@ import {
   addClientOptions,
   type ConnectionOptions,
   controlPlaneAddresses,
-  namespaceOf,
+  shortNameNamespace,
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
@@ -121,7 +121,7 @@ function configOf(
       secretFile: kind === "consul" ? options.fromTokenFile : options.fromPasswordFile,
       secret: kind === "consul" ? env["CONSUL_HTTP_TOKEN"] : env["EUREKA_PASSWORD"],
     },
-    namespace: namespaceOf(context, options) ?? DEFAULT_NAMESPACE,
+    namespace: namespaceForName("SERVICE", shortNameNamespace(context, options)),
     services,
     clientCacheMs: options.clientCache,
     isRemoval: remove === true,

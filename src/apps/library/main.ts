@@ -1,3 +1,4 @@
+import { certifiedServices } from "../../identity/mesh-identity.ts";
 import "./node-version.ts";
 import type { Server } from "node:http";
 import { hostname } from "node:os";
@@ -33,7 +34,7 @@ import { enableHttpLoadReports } from "./io/http/report-load.ts";
 import { UpstreamPools } from "./io/http/upstream-pools.ts";
 import { clusterWorkerHost } from "./io/workers/cluster-worker.ts";
 import { type HttpClients, type MeshDependencies, OpenMesh } from "./mesh.ts";
-import { type MeshConfig, type MeshSettings, meshConfigFrom } from "./options.ts";
+import { inOwnNamespace, type MeshConfig, type MeshSettings, meshConfigFrom } from "./options.ts";
 import { pm2KillTimeoutMs } from "./pm2.ts";
 import { LinearPattern } from "./regexp/linear-pattern.ts";
 import { PortRequestCounters } from "./served-ports.ts";
@@ -79,7 +80,13 @@ export const Mesh = {
     const level = process.env["WEIR_LOG_LEVEL"] ?? "warn";
     const ownLog = log ?? createPinoLog(level, "weir-mesh");
     const joined = await openJoinedIdentity(given, ownLog, timeoutMs);
-    const config = { ...given, controlPlane: joined?.controlPlane ?? given.controlPlane };
+    let config = { ...given, controlPlane: joined?.controlPlane ?? given.controlPlane };
+    try {
+      config = inOwnNamespace(config, certifiedServices(joined?.identity));
+    } catch (error) {
+      await joined?.stop();
+      throw error;
+    }
     const deps = meshDependencies(config, ownLog, joined);
     const mesh = new OpenMesh(config, config.id === "" ? newId() : config.id, deps);
     await mesh.open(timeoutMs, signal);
@@ -155,7 +162,9 @@ function meshDependencies(
         table,
         clock: systemClock,
         random,
-        namespace,
+        get namespace() {
+          return namespace();
+        },
         caller,
         ejections,
       });

@@ -3,13 +3,21 @@ import type { Dispatcher } from "undici";
 import type { ConnectionChange } from "../../client/connection-loop.ts";
 import type { DrainDependencies } from "../../client/drain-instance.ts";
 import type { RegistrationView } from "../../client/local-registration.ts";
+import { certifiedServices } from "../../identity/mesh-identity.ts";
 import { DataPlane } from "../../proxy/data-plane.ts";
 import type { ExchangeHandler } from "../../proxy/exchange.ts";
 import { splitServiceName } from "../../proxy/settings.ts";
 import type { Port } from "../../shared/core/instance.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
+import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
+import { registrationNamespace } from "../../shared/core/own-namespace.ts";
 import { pause } from "../../shared/timing/pause.ts";
-import { type InstanceOptions, localInstanceFrom, type MeshConfig } from "./options.ts";
+import {
+  type InstanceOptions,
+  inOwnNamespace,
+  localInstanceFrom,
+  type MeshConfig,
+} from "./options.ts";
 import type { Pick } from "./pick.ts";
 import { Picker, type PickOptions } from "./picker.ts";
 import { whenReady } from "./ready.ts";
@@ -56,7 +64,7 @@ export interface MeshDependencies<Fetch>
    * Resolves gRPC clients' `weir:` targets through this mesh.
    * @returns a function that unregisters the mesh
    */
-  readonly openGrpc: (name: string, plane: DataPlane, namespace: string) => () => void;
+  readonly openGrpc: (name: string, plane: DataPlane, namespace: () => string) => () => void;
 }
 
 /** The events of a mesh. */
@@ -77,7 +85,9 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
   readonly dispatcher: Dispatcher;
   /** Works like the global `fetch`; the mesh balances `http://SERVICE.weir`. */
   readonly fetch: Fetch;
-  readonly #config: MeshConfig;
+  #config: MeshConfig;
+  /** Every service that the program has registered. A closed registration does not change the meaning of names again. */
+  readonly #served = new Set<string>();
   readonly #deps: MeshDependencies<Fetch>;
   readonly #plane: DataPlane;
   readonly #picker: Picker;
@@ -110,7 +120,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     this.#http = deps.openHttp(path, id);
     this.dispatcher = this.#http.dispatcher;
     this.fetch = this.#http.fetch;
-    this.#closeGrpc = deps.openGrpc(config.name, this.#plane, config.namespace);
+    this.#closeGrpc = deps.openGrpc(config.name, this.#plane, () => this.#config.namespace);
   }
 
   /** Resolves when the endpoints of every service in `subscribe` are known. */
@@ -160,9 +170,12 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     { signal }: { readonly signal?: AbortSignal } = {},
   ): Promise<Registration> {
     this.#mustBeOpen("register");
-    const { namespace, locality } = this.#config;
+    const { namesIn, locality } = this.#config;
+    const certified = certifiedServices(this.#deps.identity);
+    const namespace = namesIn ? registrationNamespace(certified) : this.#config.namespace;
     const { hostName } = this.#deps;
     const local = localInstanceFrom(options, { namespace, locality, hostName });
+    this.#followNamespace(certified, serviceKey(local.instance.namespace, local.instance.service));
     if (this.#registrations.instances().length === 0) this.#deps.servedPorts.reset();
     const isDirect =
       (local.inbound ?? local.sourceAddress) === undefined && this.#deps.identity === undefined;
@@ -170,6 +183,20 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
       openInstanceInboundPorts(local, this.#config, this.#plane, this.#deps, sharedPorts);
     const share = () => joinWorkers(local, this.#config, this.#plane, this.#deps);
     return this.#registrations.add(local, signal, share, isDirect ? undefined : served);
+  }
+
+  #followNamespace(certified: readonly ServiceKey[], service: ServiceKey): void {
+    const config = inOwnNamespace(this.#config, certified, [...this.#served, service]);
+    this.#served.add(service);
+    if (config === this.#config) return;
+    this.#config = config;
+    this.#plane.reconfigure({
+      config,
+      routes: [],
+      routeHosts: [],
+      trustForwardedFor: [],
+      upstreams: [],
+    });
   }
 
   /**

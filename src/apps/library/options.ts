@@ -13,7 +13,7 @@ import {
   withAdvertisedAddress,
 } from "../../proxy/inbound-settings.ts";
 import { parseLocalInstances } from "../../proxy/local-instances.ts";
-import { type DataPlaneConfig, toWatchPlan } from "../../proxy/settings.ts";
+import { type DataPlaneConfig, toWatchPlan, type WatchPlan } from "../../proxy/settings.ts";
 import { dataPlaneShape } from "../../proxy/settings-schema.ts";
 import { boundedDuration, flagField } from "../../shared/config/fields.ts";
 import { parseSettings, settingsError } from "../../shared/config/parse-settings.ts";
@@ -21,6 +21,8 @@ import { filePathField } from "../../shared/config/security-fields.ts";
 import { idField, nameField } from "../../shared/config/word-fields.ts";
 import type { Locality } from "../../shared/core/instance.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../shared/core/names.ts";
+import { ownNamespace } from "../../shared/core/own-namespace.ts";
 import { MAX_RESTART_HOLD_MS } from "../../shared/core/restart-hold.ts";
 
 const meshSchema = z.strictObject({
@@ -50,7 +52,13 @@ export type MeshSettings = z.input<typeof meshSchema>;
 /** The complete configuration of a mesh. */
 export type MeshConfig = Omit<z.output<typeof meshSchema>, "subscribe" | "services"> &
   DataPlaneConfig &
-  ControlPlaneDefaultFlag;
+  ControlPlaneDefaultFlag & {
+    /**
+     * Resolves the short names of the options in another namespace. Absent if the program has chosen its namespace.
+     * @throws MeshError INVALID_ARGUMENT if a name is ambiguous
+     */
+    readonly namesIn?: (namespace: string) => WatchPlan;
+  };
 
 /** Options that can also come from environment variables. */
 const VARIABLES = {
@@ -80,7 +88,20 @@ export function meshConfigFrom(
     file: { values, placeOf: () => "Mesh.connect" },
   });
   const given = withTokenAddresses(parsed.settings, parsed.placeOf(["controlPlane"]) === "default");
-  return { ...given, ...toWatchPlan(given) };
+  const namesIn = (namespace: string): WatchPlan => toWatchPlan({ ...given, namespace });
+  const isDerived = parsed.placeOf(["namespace"]) === "default";
+  return { ...given, ...toWatchPlan(given), ...(isDerived && { namesIn }) };
+}
+
+/** Returns the configuration for the namespace of the program's identity and services. @throws MeshError */
+export function inOwnNamespace(
+  config: MeshConfig,
+  certified: readonly ServiceKey[],
+  served: readonly string[] = [],
+): MeshConfig {
+  const namespace = ownNamespace(certified, served);
+  if (config.namesIn === undefined || namespace === config.namespace) return config;
+  return { ...config, ...config.namesIn(namespace), namespace };
 }
 
 const registrationSchema = inboundInstanceSchema.omit({ id: true }).extend({

@@ -3,6 +3,7 @@ import { hostName } from "../../routing/core/request-match.ts";
 import type { NamedService } from "../../routing/core/upstream.ts";
 import { portOf, withoutPort } from "../../shared/core/host-port.ts";
 import { isName, serviceKey } from "../../shared/core/names.ts";
+import { ambiguousNameMessage } from "../../shared/core/own-namespace.ts";
 import { PUBLIC_REQUEST_HEADER, publicErrorMessage } from "../core/public-request.ts";
 import type { DirectResponse, Exchange, ReasonFlag } from "../exchange.ts";
 
@@ -26,6 +27,17 @@ export function unroutedResponse(
   if (isForAnyHost === true && !isAtLocalPort) return [502, "NR", outsideMesh(host)];
   if (isAtLocalPort || isRefusedHost(routes, host, path)) return [403, "BR", foreignHost(host)];
   return [404, "NR", noRoute(exchange)];
+}
+
+/** Uses 502, because a caller would take a 404 for the service's response, and a DELETE for done. */
+export function ambiguousNameResponse({
+  service,
+}: NamedService): [status: number, ReasonFlag, message: string] {
+  return [
+    502,
+    "NR",
+    `502: ${ambiguousNameMessage(`${service}.weir`, `${service}.NAMESPACE.weir`)}.`,
+  ];
 }
 
 /** Returns advice for an unreachable host outside the mesh, in case the caller meant a service. */

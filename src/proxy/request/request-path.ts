@@ -12,6 +12,7 @@ import { preflightMethod } from "../../routing/core/rule-choice.ts";
 import type { NamedService } from "../../routing/core/upstream.ts";
 import type { Protocol } from "../../shared/core/instance.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
+import { SEVERAL_NAMESPACES } from "../../shared/core/own-namespace.ts";
 import type { Random } from "../../shared/core/random.ts";
 import { DropCounter, PROXY_DROPS } from "../../shared/log/drop-counter.ts";
 import type { Log } from "../../shared/log/log.ts";
@@ -34,6 +35,7 @@ import type { MeshHostDetector } from "./mesh-host-detector.ts";
 import type { OutsideHosts } from "./outside-hosts.ts";
 import { ProxiedRequest, type ProxiedRequestContext } from "./proxied-request.ts";
 import {
+  ambiguousNameResponse,
   OVERLOADED_MESSAGE,
   tooManyInFlightMessage,
   unknownServiceMessage,
@@ -216,8 +218,10 @@ export class OutboundRequestHandler
 
   #route(exchange: Exchange, route: ServiceMatch | undefined, isAtLocalPort = false): void {
     const nowMs = this.clock.nowMs();
-    const request = new ProxiedRequest(this, exchange, route, nowMs);
-    if (route !== undefined) this.#enter(request, exchange, route, nowMs);
+    const isAmbiguous = route?.namespace === SEVERAL_NAMESPACES;
+    const request = new ProxiedRequest(this, exchange, isAmbiguous ? undefined : route, nowMs);
+    if (isAmbiguous) request.fail(...ambiguousNameResponse(route));
+    else if (route !== undefined) this.#enter(request, exchange, route, nowMs);
     else request.fail(...unroutedResponse(this.#routes, exchange, isAtLocalPort));
   }
 

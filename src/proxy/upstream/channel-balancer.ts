@@ -2,6 +2,7 @@ import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import { isSameConnectionTarget } from "../../routing/core/same-place.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
+import { namespaceForName } from "../../shared/core/own-namespace.ts";
 import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import type { Random } from "../../shared/core/random.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
@@ -51,8 +52,8 @@ export class ChannelBalancer implements ChannelServices {
   }
 
   open(namespace: string | undefined, service: string): ChannelService | undefined {
-    const { table } = this.#options;
-    const entry = table.subscribe(namespace ?? this.#options.namespace, service);
+    const { table, namespace: own } = this.#options;
+    const entry = table.subscribe(namespace ?? namespaceForName(service, own), service);
     if (entry === undefined) return undefined;
     return new BalancedService(entry, this.#options, this.#clientKey);
   }

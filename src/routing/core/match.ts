@@ -1,5 +1,6 @@
 import { portOf } from "../../shared/core/host-port.ts";
 import { isName } from "../../shared/core/names.ts";
+import { SEVERAL_NAMESPACES } from "../../shared/core/own-namespace.ts";
 import { MatchIndex } from "./match-index.ts";
 import { rewrittenPath } from "./message-changes.ts";
 import type { CallDestination } from "./port-choice.ts";
@@ -193,7 +194,9 @@ export function meshServiceOf(name: string, ownNamespace: string): NamedService 
   const service = dot === -1 ? labels : labels.slice(0, dot);
   const namespace = dot === -1 ? ownNamespace : labels.slice(dot + 1);
   // Clients choose this text: validate it before it becomes a key, a metric label or a subscription.
-  return isName(service) && isName(namespace) ? { namespace, service } : undefined;
+  // An ambiguous name still matches, because it must fail instead of reaching a path route or an outside host.
+  const isValid = isName(namespace) || (dot === -1 && namespace === SEVERAL_NAMESPACES);
+  return isName(service) && isValid ? { namespace, service } : undefined;
 }
 
 /** A placeholder request, because path routes match by path alone. */

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { type DocumentKind, parseDocuments } from "../../shared/config/yaml-documents.ts";
 import { parseHostPort } from "../../shared/core/host-port.ts";
 import type { FieldViolation } from "../../shared/core/mesh-error.ts";
+import { DEFAULT_NAMESPACE } from "../../shared/core/names.ts";
 import { prefixMatch, sortByPrecedence } from "../core/request-match.ts";
 import { clusterName, parseResourceName } from "../core/xds-resource-name.ts";
 
@@ -60,8 +61,13 @@ export interface Gateway {
   readonly rulesOf?: string;
 }
 
-function clusterOf(service: string, field: string, violations: FieldViolation[]): string {
-  const parsed = parseResourceName(service);
+function clusterOf(
+  service: string,
+  namespace: string,
+  field: string,
+  violations: FieldViolation[],
+): string {
+  const parsed = parseResourceName(service, namespace);
   if (typeof parsed === "string") violations.push({ field, description: parsed });
   else if (parsed.port !== undefined)
     violations.push({ field, description: "a proxy takes the port that fits; leave its name out" });
@@ -77,9 +83,14 @@ function byPath(routes: readonly GatewayRoute[]): GatewayRoute[] {
 
 /**
  * @param path the file's path, for error messages
+ * @param namespace the namespace of services that name none
  * @throws MeshError INVALID_ARGUMENT that names every invalid field
  */
-export function parseGateways(path: string, text: string): Gateway[] {
+export function parseGateways(
+  path: string,
+  text: string,
+  namespace: string = DEFAULT_NAMESPACE,
+): Gateway[] {
   return parseDocuments(path, text, GATEWAY, (document) => {
     const { gateway, listen, tls = [], routes = [], rules_of: rulesOf } = document;
     const violations: FieldViolation[] = [];
@@ -93,7 +104,7 @@ export function parseGateways(path: string, text: string): Gateway[] {
     if ((routes.length === 0) === (rulesOf === undefined))
       violations.push({ field: "routes", description: "give either routes or rules_of" });
     const known = routes.map(({ host, service, strip_path: stripsPath, ...more }, i) => {
-      const cluster = clusterOf(service, `routes.${i}.service`, violations);
+      const cluster = clusterOf(service, namespace, `routes.${i}.service`, violations);
       return { host, path: more.path.replace(/\/+$/, ""), cluster, stripsPath };
     });
     const result = {
@@ -104,7 +115,9 @@ export function parseGateways(path: string, text: string): Gateway[] {
       underscoresInHeaders: document.underscores_in_headers,
       escapedSlashes: document.escaped_slashes,
       routes: byPath(known),
-      ...(rulesOf !== undefined && { rulesOf: clusterOf(rulesOf, "rules_of", violations) }),
+      ...(rulesOf !== undefined && {
+        rulesOf: clusterOf(rulesOf, namespace, "rules_of", violations),
+      }),
     };
     return { result, violations };
   });

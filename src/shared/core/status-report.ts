@@ -33,7 +33,6 @@ export interface ClosedPort {
   readonly isServiceUp: boolean;
 }
 
-export const FOREIGN_NAMESPACE_CHECK = "foreign-namespace";
 export const SEVERAL_ADDRESSES_CHECK = "name-has-several-addresses";
 
 export interface SetupWarning {

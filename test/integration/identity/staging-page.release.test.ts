@@ -4,7 +4,6 @@ import { expect, test } from "vitest";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
@@ -44,9 +43,8 @@ test("the commands of the staging page keep a laptop in staging and out of produ
     `weir server --state-dir state --listen ${address} --admin 127.0.0.1:0 --settle-after 0s`,
   ).line(/127\.0\.0\.1/);
   await run(["weir token create --service orders"]);
-  // This agent has the wrong namespace on purpose, so that `weir check` has something to report.
   start(
-    `weir agent --join TOKEN --namespace other --service default/orders --port ${await site("production")}`,
+    `weir agent --join TOKEN --service orders --port ${await site("production")}`,
     scratchFolder(),
   );
   const [create = "", agent = ""] = linesOf("service");
@@ -60,10 +58,4 @@ test("the commands of the staging page keep a laptop in staging and out of produ
   expect(await run(linesOf("laptop"), laptop)).toMatch(
     /from staging.*403: .*ann-laptop may not call default.orders/s,
   );
-  await waitUntil(async () => {
-    const check = start("weir check");
-    await check.exited;
-    expect(check.stdout).toContain("weir agent --namespace default");
-    expect(check.stdout).not.toContain("--namespace staging");
-  });
 }, 300_000);

@@ -18,15 +18,9 @@ function withSetupWarning(check: string): FactsChange {
 
 export const STATUS_FAULT_CASES: readonly CheckFaultCase[] = [
   {
-    id: "foreign-namespace",
-    change: withSetupWarning("foreign-namespace"),
-    says: /The detail. Reported by web-1/,
-    mends: /--namespace staging/,
-  },
-  {
     id: "name-has-several-addresses",
     change: withSetupWarning("name-has-several-addresses"),
-    says: /The detail/,
+    says: /The detail. Reported by web-1/,
     mends: /--address/,
   },
   {

@@ -64,7 +64,7 @@ export async function effectsOf(
   const recorded = Object.entries(fake)
     .filter(([, value]) => typeof value === "function")
     .map(([name]) => [name, standIn(name, calls, values)]);
-  const { withIdentity, joinedServers, newId } = fake;
+  const { withIdentity, joinedServers, identityServices, newId } = fake;
   const after: Clock["after"] = (ms, run) => {
     if (calls.push(ms) > MAX_CALLS) throw new Error("endless waiting");
     queueMicrotask(() => cli.clock.advance(ms));
@@ -73,7 +73,7 @@ export async function effectsOf(
   const context = {
     ...fake,
     ...Object.fromEntries(recorded),
-    ...{ withIdentity, joinedServers, newId },
+    ...{ withIdentity, joinedServers, identityServices, newId },
     clock: { nowMs: () => cli.clock.nowMs(), wallMs: () => cli.clock.wallMs(), after },
     terminal: { ...fake.terminal, say, size: () => ({ rows: 24, columns: 80 }) },
   };

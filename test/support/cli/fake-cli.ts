@@ -159,6 +159,7 @@ export class FakeCli {
       network: async () => fakeNetwork,
       localIdentity: async () => ({ isInitialised: () => false }) as unknown as LocalIdentityStore,
       joinedServers: () => [],
+      identityServices: () => [],
       withIdentity: async (_addresses, access) => access,
       kubernetes: async () => this.kubernetes ?? Promise.reject(new Error("no cluster here")),
       checkProbe: async () => this.probe,

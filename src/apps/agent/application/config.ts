@@ -50,12 +50,14 @@ export interface SettingsOrigin
 /**
  * Validates the settings, and resolves their names and defaults.
  * @param joined the instance declared with the `--service` flag
+ * @param registeredIn the namespace of instances whose service names none
  * @throws MeshError INVALID_ARGUMENT
  */
 export function applicationConfig(
   settings: ApplicationSettings,
   { placeOf, sources, env, errorOf }: SettingsOrigin,
   joined?: InboundInstanceSettings,
+  registeredIn: string = settings.namespace,
 ): ApplicationConfig {
   const { namespace, listen, admin } = settings;
   const exposed = [
@@ -68,7 +70,11 @@ export function applicationConfig(
   const listed = joined === undefined ? settings.instances : [...settings.instances, joined];
   const entries = settings.capture ? listed.map(withCaptureInbound) : listed;
   const { upstreams, violations: ofUpstreams } = parseUpstreams(settings, entries);
-  const of = parseLocalInstances(entries.map(withAdvertisedAddress), namespace, settings.locality);
+  const of = parseLocalInstances(
+    entries.map(withAdvertisedAddress),
+    registeredIn,
+    settings.locality,
+  );
   const violations = [...inboundViolations(entries), ...of.violations, ...ofUpstreams];
   if (violations.length > 0) {
     if (errorOf) throw errorOf(violations);

@@ -1,6 +1,8 @@
 import type { InboundInstanceSettings } from "../../../proxy/inbound-settings.ts";
 import { readUpstreams, type Upstream } from "../../../routing/core/upstream.ts";
 import type { SettingViolation } from "../../../shared/config/parse-settings.ts";
+import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
+import { ambiguousNameMessage, SEVERAL_NAMESPACES } from "../../../shared/core/own-namespace.ts";
 import type { AgentSettings } from "./schema.ts";
 
 /** @param entries all instances, including the `--service` instance */
@@ -11,7 +13,12 @@ export function parseUpstreams(
   const { upstreams, problems } = readUpstreams(texts, namespace);
   const violations: SettingViolation[] = [...problems].map(([i, description]) => ({
     path: ["upstream", i],
-    description,
+    description:
+      namespace === SEVERAL_NAMESPACES &&
+      readUpstreams([texts[i] ?? ""], DEFAULT_NAMESPACE).upstreams[0]?.namespace ===
+        DEFAULT_NAMESPACE
+        ? ambiguousNameMessage(texts[i] ?? "", "SERVICE.NAMESPACE")
+        : description,
   }));
   const own = entries.flatMap(({ port, ports = [] }) => [port, ...ports.map((one) => one.port)]);
   for (const { names, port } of upstreams) {

@@ -27,6 +27,7 @@ import {
   type RuntimeStartOptions,
   withKnownReplicas,
 } from "../runtime/open-runtime.ts";
+import { withOwnNames } from "../runtime/own-names.ts";
 import { isDefaultSetting } from "../runtime/settings.ts";
 import { openBridge } from "./bridge.ts";
 import { BridgeGateway, type BridgeOptions } from "./bridge-gateway.ts";
@@ -61,24 +62,26 @@ export function runDockerAgent(
 }
 
 async function startDockerAgent(
-  first: DockerConfig,
+  given: DockerConfig,
   version: string,
   options: DockerStartOptions,
   cleanup: CleanupStack,
 ): Promise<RunningMachine> {
-  const gateway = new BridgeGateway(first.docker, options, cleanup);
+  const gateway = new BridgeGateway(given.docker, options, cleanup);
   // The bridge does not exist at the first start. `openBridge` tries again, and reports any failure.
   const hasBridge = await gateway.ensure().then(
     () => true,
     () => false,
   );
-  const engine = new DockerEngine(first.engineSocket);
+  const engine = new DockerEngine(given.engineSocket);
   cleanup.defer(() => engine.close());
   // A first start must fail before it uses a join token. At a boot, the agent prepares while Docker's API is still closed.
-  if (!hasBridge) await cleanup.waitFor(reachDocker(engine, first));
+  if (!hasBridge) await cleanup.waitFor(reachDocker(engine, given));
   // Labels select each container's identity, so the first service of the host's token has no special meaning.
-  const joining = { ...first, mayChangeServices: true };
-  const runtime = await openRuntime(joining, version, { address: first.admin }, cleanup);
+  const joining = { ...given, mayChangeServices: true };
+  const runtime = await openRuntime(joining, version, { address: given.admin }, cleanup);
+  const identity = runtime.joined?.identity;
+  const first = withOwnNames(given, identity);
   const { log, security, changes } = runtime;
   const unused = commandOnlySettings(first);
   if (unused.length > 0) log.warn({ unused }, "these settings apply only to a command");
@@ -118,7 +121,7 @@ async function startDockerAgent(
 
   const reload = async (read: () => AgentConfig): Promise<SettingsReloadResult> => {
     isFileInForce = false;
-    const wanted = read() as DockerConfig;
+    const wanted = withOwnNames(read(), identity) as DockerConfig;
     rejectRoleChange(first.role, wanted.role);
     security.reload();
     const { programs, programOf } = current;

@@ -14,6 +14,7 @@ import { type AgentConfigInput, exposedTokenViolations, parseInput } from "../co
 import { agentSchema, proxyFields } from "../config/schema.ts";
 import { resolveSpanExport } from "../config/traces.ts";
 import { IDLE_GRACE_MS } from "../runtime/listener-set.ts";
+import { configWithOpenNames } from "../runtime/own-names.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
 
 // Certificates are selected by the client's SNI name; the first is the default.
@@ -178,15 +179,19 @@ export function gatewayConfigFrom(input: AgentConfigInput): GatewayConfig {
     ...exposedTokenViolations(settings),
   ];
   if (violations.length > 0) throw settingsError(violations, placeOf);
-  return {
+  const build = (namespace: string): GatewayConfig => ({
     ...settings,
-    ...toWatchPlan(settings),
+    namespace,
+    ...toWatchPlan({ ...settings, namespace }),
     role: "gateway",
     traces: resolveSpanExport(settings.traces, input.env)?.url,
     // A gateway has no instances to drain.
     drainDeadline: 0,
     sources,
-  };
+  });
+  if (placeOf(["namespace"]) !== "default") return build(settings.namespace);
+  const served = settings.route?.includes("/") ? [settings.route] : [];
+  return configWithOpenNames(served, ({ called }) => build(called));
 }
 
 type Problem = readonly [isWrong: boolean, name: string, description: string];

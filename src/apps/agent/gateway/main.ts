@@ -20,6 +20,7 @@ import {
   type RuntimeStartOptions,
   withKnownReplicas,
 } from "../runtime/open-runtime.ts";
+import { withOwnNames } from "../runtime/own-names.ts";
 import { isDefaultSetting, processesSharingLimit } from "../runtime/settings.ts";
 import { openGatewayCertificates } from "./certificates/manage-certificates.ts";
 import { type GatewayConfig, gatewaySettings } from "./config.ts";
@@ -60,16 +61,16 @@ async function startGateway(
   { movesDefaultPorts = false, identity }: RuntimeStartOptions,
   cleanup: CleanupStack,
 ): Promise<RunningGateway> {
-  const first = gatewaySettings(given);
   const runtime = await openRuntime(
     given,
     softwareVersion,
-    { address: first.ports[0]?.listen ?? given.relay ?? "" },
+    { address: gatewaySettings(given).ports[0]?.listen ?? given.relay ?? "" },
     cleanup,
   );
   const { log, joined, changes, security } = runtime;
-  let current = withKnownReplicas(given, joined);
   const member = joined?.identity;
+  let current = withKnownReplicas(withOwnNames(given, member ?? identity), joined);
+  const first = gatewaySettings(current);
   const options = {
     traits: { gatewayRoute: routesOf(first)[0] },
     member,
@@ -143,7 +144,8 @@ async function startGateway(
     reload: (wanted) =>
       changes.apply(async (change) => {
         security.reload();
-        const { settings, ...reloaded } = planGatewayReload(current, wanted);
+        const named = withOwnNames(wanted, member ?? identity, current);
+        const { settings, ...reloaded } = planGatewayReload(current, named);
         await prepare(settings, change);
         return reloaded;
       }),

@@ -10,6 +10,7 @@ import { adminListener } from "../runtime/io/admin-listeners.ts";
 import { applyProcessLimits } from "../runtime/io/process-limits.ts";
 import { ListenerSet } from "../runtime/listener-set.ts";
 import { openRuntime, type RuntimeStartOptions } from "../runtime/open-runtime.ts";
+import { withOwnNames } from "../runtime/own-names.ts";
 import { isDefaultSetting } from "../runtime/settings.ts";
 import type { MachineConfig, ProgramConfig } from "./config.ts";
 import { openProgram } from "./open-program.ts";
@@ -53,12 +54,14 @@ export function runMachine(
 }
 
 async function startMachine(
-  first: MachineConfig,
+  given: MachineConfig,
   version: string,
   { movesDefaultPorts = false, signal }: RuntimeStartOptions,
   cleanup: CleanupStack,
 ): Promise<RunningMachine> {
-  const runtime = await openRuntime(first, version, { address: first.admin }, cleanup);
+  const runtime = await openRuntime(given, version, { address: given.admin }, cleanup);
+  const identity = runtime.joined?.identity;
+  const first = withOwnNames(given, identity);
   const { log, security, changes } = runtime;
   const unused = commandOnlySettings(first);
   if (unused.length > 0) log.warn({ unused }, "these settings apply only to a command");
@@ -131,7 +134,7 @@ async function startMachine(
       programs.all.flatMap(({ running }) => running?.application.proxy.whyNotReady() ?? []),
     async reload(read) {
       const { applied, needRestart } = await changes
-        .apply((change) => prepare(read(), change))
+        .apply((change) => prepare(withOwnNames(read(), identity), change))
         .catch((error: unknown) => {
           isFileInForce = false;
           throw error;

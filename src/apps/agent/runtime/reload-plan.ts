@@ -40,9 +40,10 @@ export function planProxyReload<Config extends ProxyConfig>(
   // Addresses from a join token are saved with the identity, so changing or removing the token needs no restart.
   const isDiscovered = running.isControlPlaneDefault && wanted.isControlPlaneDefault;
   const { controlPlane } = isDiscovered ? running : wanted;
+  const { namesFor } = running;
   const { settings, applied, needRestart } = planReload(
     running,
-    { ...wanted, controlPlane, sources: running.sources },
+    { ...wanted, controlPlane, sources: running.sources, namesFor },
     live.filter((name) => !held.includes(name)) as (keyof Config)[],
   );
   const sources = running.sources.map((old) => {

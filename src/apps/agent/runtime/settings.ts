@@ -27,6 +27,8 @@ export interface ProxyConfig
   readonly place?: PodPlace;
   /** Every effective setting with its source, for `weir config`. */
   readonly sources: readonly SettingSource[];
+  /** Returns the fields that change once the identity is known. `withOwnNames` applies and removes it. */
+  readonly namesFor?: ((certified: readonly ServiceKey[], running?: string) => object) | undefined;
 }
 
 /** A proxy's desired state apart from its listeners. It can be sent to a worker process. */

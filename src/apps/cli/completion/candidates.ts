@@ -1,12 +1,12 @@
 import type { Command, Option } from "commander";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { NO_METADATA } from "../../../shared/core/instance.ts";
-import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
 import {
   type ConnectionOptions,
   connectToAnyReplica,
   namespaceOf,
   parseServiceArgument,
+  shortNameNamespace,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 
@@ -69,7 +69,7 @@ async function services(
 ): Promise<string[]> {
   const asked = namespaceOf(context, options);
   const { services: known } = await api.registry.listServices({ namespace: asked ?? "" });
-  const own = asked ?? DEFAULT_NAMESPACE;
+  const own = shortNameNamespace(context, options);
   return known.map(({ namespace, name }) => (namespace === own ? name : `${namespace}/${name}`));
 }
 

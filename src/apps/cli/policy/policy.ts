@@ -1,11 +1,12 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
-import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
+import { namespaceForName } from "../../../shared/core/own-namespace.ts";
 import {
   addClientOptions,
   type ConnectionOptions,
   namespaceOf,
   parseServiceArgument,
+  shortNameNamespace,
   withApi,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
@@ -44,9 +45,10 @@ function addApply(policy: Command, context: CliContext): void {
     )
     .action(async (options: ApplyOptions) => {
       const { file } = options;
-      const namespace = namespaceOf(context, options) ?? DEFAULT_NAMESPACE;
+      const namespace = shortNameNamespace(context, options);
       const { parsePolicies } = await import("../../../routing/schema/policy-document.ts");
       const wanted = parsePolicies(file, await context.readText(file), namespace);
+      for (const { policy: one } of wanted) namespaceForName(one.service, one.namespace);
       if (options.etag !== undefined && wanted.length > 1) {
         throw new MeshError(
           "INVALID_ARGUMENT",

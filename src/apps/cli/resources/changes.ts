@@ -6,13 +6,13 @@ import type { Resource, ResourceChange } from "../../../gen/weir/v1/resource.ts"
 import type { CallerDifference } from "../../../gen/weir/v1/route.ts";
 import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
 import { formatCountOf } from "../../../shared/core/counted.ts";
-import { DEFAULT_NAMESPACE, serviceKey } from "../../../shared/core/names.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
 import type { ResourceName } from "../../../shared/core/resource.ts";
 import {
   addClientOptions,
   type ConnectionOptions,
-  namespaceOf,
   parseServiceArgument,
+  shortNameNamespace,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { parseDeadline } from "../drain-wait.ts";
@@ -86,7 +86,7 @@ export async function readDesiredResources(
 ): Promise<DesiredResource[]> {
   const files = await Promise.all(paths.map((path) => context.readDocuments(path, MAX_FILES_MIB)));
   const { kinds } = await api.resources.listResourceKinds({});
-  return parseResources(files.flat(), kinds, namespaceOf(context, options) ?? DEFAULT_NAMESPACE);
+  return parseResources(files.flat(), kinds, shortNameNamespace(context, options));
 }
 
 /** Formats a resource name, such as `Policy default/orders`. */

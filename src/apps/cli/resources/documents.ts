@@ -4,6 +4,7 @@ import type { Resource, ResourceKind } from "../../../gen/weir/v1/resource.ts";
 import { requiredTextField } from "../../../shared/config/word-fields.ts";
 import { type DocumentKind, parseDocuments } from "../../../shared/config/yaml-documents.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { namespaceForName } from "../../../shared/core/own-namespace.ts";
 import {
   keyOfName,
   MAX_RESOURCES,
@@ -71,7 +72,11 @@ export function parseResources(
   const sources = new Map<string, string>();
   const wanted = files.flatMap(({ path, text }) =>
     parseDocuments(path, text, format, ({ kind, spec, etag, ...names }, source, lineOf) => {
-      const name = { kind, namespace: names.namespace ?? namespace, name: names.name };
+      const name = {
+        kind,
+        namespace: names.namespace ?? namespaceForName(names.name, namespace),
+        name: names.name,
+      };
       const key = keyOfName({ ...name, kind: kind.toLowerCase() });
       const other = sources.get(key);
       sources.set(key, source);

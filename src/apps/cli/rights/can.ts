@@ -34,8 +34,12 @@ export function defineCanCommand(
       "check the permissions of another identity, such as service/shop/orders or reader/ci",
     )
     .action(async (verb: string, text: string | undefined, options: CanOptions) => {
-      const { namespace, service } = parseServiceArgument(context, options, text ?? "*");
       const isAll = (text ?? "*") === "*" && options.namespace === undefined;
+      const { namespace, service } = parseServiceArgument(
+        context,
+        options,
+        isAll ? "*/*" : (text ?? "*"),
+      );
       const target = isAll ? "*" : `${namespace}/${service}`;
       const question = { verb, target, identity: options.as ?? "" };
       const answer = await withApi(context, options, (api) => api.rights.getVerdict(question));

@@ -56,17 +56,25 @@ test.each(["", " --workload /run/web"])(
   async (flags) => {
     expect(await cli.run(`xds bootstrap -n staging${flags}`)).toBe(0);
     expect(printed()).toMatchObject({ node: { metadata: { "weir.namespace": "staging" } } });
-    expect(await cli.run(`xds bootstrap -n staging --envoy${flags}`)).toBe(0);
-    expect(cli.said).toContain("write staging/SERVICE");
+    expect(await cli.run(`xds bootstrap -n staging --envoy${flags}`)).toBe(2);
+    expect(cli.said).toContain("give --namespace to `weir xds listeners`");
   },
 );
+
+test("`weir xds listeners` resolves short names in its namespace, and keeps full names", async () => {
+  const routes = "[{ service: orders }, { path: /geo, service: default/geocoder }]";
+  cli.files.set("edge.yaml", `{ gateway: edge, listen: "0.0.0.0:80", routes: ${routes} }`);
+  expect(await cli.run("xds listeners edge.yaml -n staging")).toBe(0);
+  expect(cli.out).toContain("staging/orders");
+  expect(cli.out).toContain("default/geocoder");
+  expect(cli.out).not.toContain("default/orders");
+});
 
 test.each([
   ["-n staging", "older", '"two"'],
   ["-n staging", "current", undefined],
   ["-n staging", "unreachable", "the replicas were not checked"],
   ["-n staging --workload /run/web", "current", "the replicas were not checked"],
-  ["-n staging --envoy", "older", undefined],
   ["-n default", "older", undefined],
 ])("`weir xds bootstrap %s` with %s replicas warns about: %s", async (flags, state, named) => {
   const current = aClusterMember({ id: "one", capabilities: ["xds-namespaces"] });

@@ -4,14 +4,17 @@ import { WORKLOAD_FILES } from "../../../discovery/core/xds/workload.ts";
 import type { ClusterMember } from "../../../replication/cluster-status.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { DEFAULT_NAMESPACE, isName } from "../../../shared/core/names.ts";
+import { namespaceForName, ownNamespace } from "../../../shared/core/own-namespace.ts";
 import { quoteUntrusted } from "../../../shared/core/text.ts";
 import { clusterOf } from "../cluster-of.ts";
 import {
+  type AccessOptions,
   accessSettingsOf,
   addClientOptions,
   type ConnectionOptions,
   controlPlaneAddresses,
   namespaceOf,
+  shortNameNamespace,
   withApi,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
@@ -76,7 +79,7 @@ export function defineXds(xds: Command, context: CliContext): void {
           "gRPC's libraries cannot send a token: give them a client certificate (--cert, --key)",
         );
       }
-      if (namespace !== undefined)
+      if (namespace !== undefined && namespace !== DEFAULT_NAMESPACE)
         warnOfOlderReplicas(
           context,
           namespace,
@@ -90,25 +93,42 @@ export function defineXds(xds: Command, context: CliContext): void {
       "convert `gateway:` documents into listener configuration for an Envoy front proxy",
     )
     .argument("<file>", "YAML or JSON file that defines hosts, routes and certificates")
-    .action(async (file: string) => {
+    .option(
+      "-n, --namespace <name>",
+      "namespace of the services that name none; defaults to that of a service identity, otherwise `default` (env: WEIR_NAMESPACE)",
+    )
+    .action(async (file: string, options: AccessOptions) => {
+      const namespace = checkedNamespace(shortNameNamespace(context, options));
       const { parseGateways } = await import("../../../routing/schema/gateway-document.ts");
-      print(context, envoyListeners(parseGateways(file, await context.readText(file))));
+      print(context, envoyListeners(parseGateways(file, await context.readText(file), namespace)));
     });
 }
 
-/** Returns the namespace in which the client's targets are resolved; `undefined` for the default. */
+/** Returns the namespace in which a gRPC client's targets are resolved; `undefined` leaves it to the control plane. */
 function clientNamespace(context: CliContext, options: BootstrapOptions): string | undefined {
-  const namespace = namespaceOf(context, options) ?? DEFAULT_NAMESPACE;
-  if (!isName(namespace))
+  const { workload, envoy } = options;
+  if (envoy === true) {
+    if ((options.namespace ?? DEFAULT_NAMESPACE) === DEFAULT_NAMESPACE) return undefined;
     throw new UsageError(
-      `the namespace ${quoteUntrusted(namespace)} must consist of lower-case letters, digits and hyphens`,
+      "Envoy takes its service names from its listeners; give --namespace to `weir xds listeners` instead",
     );
-  if (namespace === DEFAULT_NAMESPACE) return undefined;
-  if (options.envoy === true)
-    context.terminal.say(
-      `warning: the namespace ${namespace} does not apply to Envoy; write ${namespace}/SERVICE in the gateway file`,
-    );
-  return namespace;
+  }
+  // With --workload, the client uses that directory's certificate, and not the credentials of this command.
+  const certified = context.identityServices(
+    workload === undefined
+      ? accessSettingsOf(context, options)
+      : { cert: resolve(workload, WORKLOAD_FILES.cert) },
+  );
+  const namespace =
+    namespaceOf(context, options) ?? (certified.length > 0 ? ownNamespace(certified) : undefined);
+  return namespace === undefined ? undefined : checkedNamespace(namespace);
+}
+
+function checkedNamespace(namespace: string): string {
+  if (isName(namespaceForName("SERVICE", namespace))) return namespace;
+  throw new UsageError(
+    `the namespace ${quoteUntrusted(namespace)} must consist of lower-case letters, digits and hyphens`,
+  );
 }
 
 async function withIdentity(
@@ -123,7 +143,8 @@ async function withIdentity(
     );
   });
   if (envoy) return envoyIdentityBootstrap(folder, id, listeners);
-  if (namespace !== undefined) warnOfOlderReplicas(context, namespace, undefined);
+  if (namespace !== undefined && namespace !== DEFAULT_NAMESPACE)
+    warnOfOlderReplicas(context, namespace, undefined);
   return grpcIdentityBootstrap(folder, id, namespace);
 }
 

@@ -1,4 +1,5 @@
 import type { ServiceKey } from "../../../shared/core/names.ts";
+import { ownNamespace, servicesOfIds } from "../../../shared/core/own-namespace.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 import { WatchAccessDecisions } from "../rights/decisions.ts";
 import type { Guard } from "../rights/guard.ts";
@@ -24,8 +25,13 @@ export class XdsAccess implements XdsService {
     this.#sessions = sessions;
   }
 
-  open(caller: Principal, node: XdsNode, variant: XdsVariant, sink: XdsSink): XdsSession {
+  open(caller: Principal, sent: XdsNode, variant: XdsVariant, sink: XdsSink): XdsSession {
     this.#guard.checkResources();
+    // An agent's workloads each show the certificate of one service, although it lists the agent's other services.
+    const node = {
+      ...sent,
+      namespace: sent.namespace ?? ownNamespace(servicesOfIds([caller.name])),
+    };
     const decisions = new WatchAccessDecisions(this.#guard, caller, (error) => sink.end(error));
     // A denied service must not end the stream, which may carry all services of a process.
     const refusal = (key: ServiceKey): string | undefined => {

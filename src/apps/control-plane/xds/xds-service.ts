@@ -18,7 +18,7 @@ export interface XdsNode {
   readonly locality: Locality;
   /** Whether the client's bootstrap names a certificate source, so that it can use mutual TLS. */
   readonly hasIdentity?: boolean;
-  /** The namespace of names that have none. It is not validated. Default: `default`. */
+  /** The namespace of names that have none. It is not validated. Default: that of the client's identity. */
   readonly namespace?: string | undefined;
 }
 

@@ -57,6 +57,14 @@ test.each([
   expect(routeIn({})).toBe(before);
 });
 
+test("a short target is in the namespace of the client's identity, unless its bootstrap names one", () => {
+  const name = "spiffe://weir/ns/staging/svc/web";
+  const routeOf = (options: object) =>
+    String(new XdsTestClient(plane, options).ask("route", "orders").answers[0]?.resources[0]);
+  expect(routeOf({ name })).toContain("staging/orders");
+  expect(routeOf({ name, namespace: "default" })).toContain("default/orders");
+});
+
 test("a service without instances gets an xDS response with an empty endpoint list", () => {
   const client = new XdsTestClient(plane)
     .ask("listener", "orders")

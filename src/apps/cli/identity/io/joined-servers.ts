@@ -18,19 +18,22 @@ export function identityFolderOf(settings: ControlPlaneAccessSettings): string |
   return hasOthers || !isThere ? undefined : DEFAULT_IDENTITY_DIR;
 }
 
-/**
- * Returns the addresses at which the identity joined, then its known replicas. Empty unless `weir join` created the
- * identity. Every command loads this module, so schema validation and corruption errors are left to `withIdentity`.
- */
-export function joinedServers(settings: ControlPlaneAccessSettings): readonly string[] {
+/** Reads a command's identity. Every command loads this module, so validation and errors are left to `withIdentity`. */
+export function savedIdentityOf(
+  settings: ControlPlaneAccessSettings,
+): Partial<SavedIdentity> | undefined {
   const folder = identityFolderOf(settings);
-  if (folder === undefined) return [];
+  if (folder === undefined) return undefined;
   try {
     const file = readChecksummed(join(folder, "identity"), IDENTITY_FILE);
-    if (file.kind !== "ok") return [];
-    const { joinedAt, replicas } = JSON.parse(file.body.toString()) as SavedIdentity;
-    return joinedAt === undefined ? [] : [...new Set([...joinedAt, ...replicas])];
+    return file.kind === "ok" ? JSON.parse(file.body.toString()) : undefined;
   } catch {
-    return [];
+    return undefined;
   }
+}
+
+/** Returns the addresses at which the identity joined, then its known replicas. Empty unless `weir join` created it. */
+export function joinedServers(settings: ControlPlaneAccessSettings): readonly string[] {
+  const { joinedAt, replicas = [] } = savedIdentityOf(settings) ?? {};
+  return joinedAt === undefined ? [] : [...new Set([...joinedAt, ...replicas])];
 }

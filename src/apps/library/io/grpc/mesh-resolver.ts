@@ -1,5 +1,6 @@
 import { type ChannelOptions, experimental } from "@grpc/grpc-js";
 import type { ChannelService } from "../../../../proxy/upstream/channel-balancing.ts";
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { MeshResolution } from "./mesh-balancer-config.ts";
 import type { MeshRegistry, RegisteredMesh } from "./mesh-registry.ts";
 import { meshConfigSelector } from "./mesh-selector.ts";
@@ -62,7 +63,14 @@ class MeshResolver implements experimental.Resolver {
       return;
     }
     const { namespace, service: name } = this.#target;
-    const service = found.services.open(namespace, name);
+    let service: ChannelService | undefined;
+    try {
+      service = found.services.open(namespace, name);
+    } catch (error) {
+      if (!(error instanceof MeshError)) throw error;
+      this.#answer({ failure: { problem: error.message, isFinal: true } });
+      return;
+    }
     if (service === undefined) {
       const problem = `the mesh cannot watch ${name} too: it holds as many services as it may`;
       this.#answer({ failure: { problem, isFinal: true } });
