@@ -228,7 +228,7 @@ export interface UnknownNameCalls {
 
 /** A setting of an agent that probably does not work as intended. */
 export interface SetupWarning {
-  /** The ID of the check that reports the problem: `foreign-namespace` or `name-has-several-addresses`. */
+  /** The ID of the check that reports the problem, such as `name-has-several-addresses`. */
   check: string;
   /** The agent's own service, as `NAMESPACE/SERVICE`. */
   service: string;
@@ -240,7 +240,7 @@ export interface SetupWarning {
 export interface AgentSetupWarning {
   /** The ID of the agent. */
   agentId: string;
-  /** The ID of the check that reports the problem: `foreign-namespace` or `name-has-several-addresses`. */
+  /** The ID of the check that reports the problem, such as `name-has-several-addresses`. */
   check: string;
   /** The agent's own service, as `NAMESPACE/SERVICE`. */
   service: string;
