@@ -63,6 +63,8 @@ export interface WatchedServices {
   entry(key: ServiceKey): WatchedService | undefined;
   /** Applies the update synchronously. @returns `undefined` for an unknown service */
   apply(update: WatchUpdate, epoch: number): EndpointUpdateResult | undefined;
+  /** Called when the control plane refuses a subscription, which then gets no update. */
+  refused?(key: ServiceKey): void;
 }
 
 export interface InFlightRequestSource {
@@ -257,6 +259,7 @@ export class EndpointWatch {
         void this.#options.onTap?.(question).then((one) => stream.answerTap?.(one)),
       refused: (services, reason) => {
         const names = services.map((name) => serviceKey(name.namespace, name.service));
+        for (const key of names) this.#options.services.refused?.(key);
         const fields = { services: names, reason };
         this.#options.log.warn(fields, "the control plane refuses to tell this agent of services");
       },

@@ -50,7 +50,7 @@ import { directUplink, type Uplink, type UplinkFactory } from "./uplink.ts";
 import { AllowedSockets } from "./upstream/allowed-sockets.ts";
 import { poolKey } from "./upstream/attempt-target.ts";
 import { type ClosePoolConnections, LongConnectionCloser } from "./upstream/long-connections.ts";
-import { ServiceTable } from "./upstream/service-table.ts";
+import { type ServiceEntry, ServiceTable } from "./upstream/service-table.ts";
 import { SessionDrains } from "./upstream/session-drains.ts";
 
 const TRAFFIC_MS = 1_000;
@@ -168,7 +168,7 @@ export class DataPlane {
     const content = () => ({ services: this.table.saved(), positions: this.#seen.list() });
     this.#saver = createEndpointSaver({ store: lastKnownGood, clock, log, content });
     this.#subscribe();
-    this.#restore();
+    this.restore();
     this.ejections = new ReachabilityMonitor({
       ...deps,
       onReachability: ({ key }) => this.table.reachabilityChanged(key),
@@ -253,7 +253,7 @@ export class DataPlane {
     return this.#registrations?.replacedLease(key);
   }
 
-  /** Connects to the control plane. Call it once the listeners accept requests. */
+  /** Connects to the control plane. Call it once the agent id is known. */
   start(): void {
     const { id, onConnection, onRegistration, taps } = this.#options;
     const { clock, newId } = this.#deps;
@@ -435,6 +435,13 @@ export class DataPlane {
     await this.#saver.stop();
   }
 
+  /** Whether the control plane has replaced all saved state that it is willing to send. */
+  get isCurrent(): boolean {
+    const isOutdated = ({ origin, isRefused }: ServiceEntry): boolean =>
+      origin === "saved" && !isRefused;
+    return this.connection.isConnected && ![...this.table.entries()].some(isOutdated);
+  }
+
   /** Returns the reasons why the data plane is not ready. Empty once all configured services are loaded. */
   whyNotReady(): string[] {
     if (this.#watch === undefined) return ["the listener is not open yet"];
@@ -610,7 +617,8 @@ export class DataPlane {
     });
   }
 
-  #restore(): void {
+  /** Loads the state that an earlier run saved. */
+  restore(): void {
     const { lastKnownGood, clock, log } = this.#deps;
     const saved = lastKnownGood.load();
     if (saved === undefined) return;

@@ -37,7 +37,7 @@ export const MAX_SERVICES = MAX_SUBSCRIPTIONS;
 const MAX_WAITERS_A_SERVICE = 1_000;
 
 export interface ServiceEntry extends ServiceRecord {
-  readonly set: EndpointSet;
+  set: EndpointSet;
   /** The endpoints of an ExternalService, which replace those of `set`. */
   external?: readonly Endpoint[] | undefined;
   /** The source of the endpoints: `saved` on disk, or `live` from a server. `waiting` until either provides them. */
@@ -47,6 +47,8 @@ export interface ServiceEntry extends ServiceRecord {
   /** The monotonic time of the last update, or of the save to disk; `undefined` if unknown. */
   updatedAtMs: number | undefined;
   isForbiddenReported: boolean;
+  /** Set once the control plane has refused to send the service. */
+  isRefused?: true;
 }
 
 export interface ServiceTableOptions extends ExternalAccessDependencies {
@@ -276,14 +278,15 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
   }
 
   /**
-   * Restores the services that an earlier run saved, except those that are already known.
+   * Restores the services that an earlier run saved, except those that a server has sent.
    * @param savedAtMs on this run's monotonic clock; may be negative
    */
   restore(services: readonly SavedService[], savedAtMs?: number): void {
     for (const { namespace, service, defaults, endpoints, resume, ...record } of services) {
       const entry =
         this.#entries.get(serviceKey(namespace, service)) ?? this.#add(namespace, service);
-      if (entry === undefined || entry.origin !== "waiting") continue;
+      if (entry === undefined || entry.origin === "live") continue;
+      entry.set = new EndpointSet();
       entry.set.restore(endpoints, resume);
       entry.resourcesPosition = record.resourcesPosition;
       this.#setResources(entry, record.resources);
@@ -296,6 +299,11 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
       this.#answered(entry, "saved");
       this.#changed(entry.key);
     }
+  }
+
+  refused(key: ServiceKey): void {
+    const entry = this.#entries.get(key);
+    if (entry !== undefined) entry.isRefused = true;
   }
 
   saved(): SavedService[] {

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import { addressesOverlap, type HostPort, joinHostPort } from "../core/host-port.ts";
+import { addressesOverlap, type HostPort, joinHostPort, splitHostPort } from "../core/host-port.ts";
 import { errorCodeAndMessage } from "../network/error-text.ts";
 import type { AdmissionQueues } from "./admission.ts";
 import type { BindOptions } from "./listener.ts";
@@ -99,6 +99,18 @@ export async function acquirePort(
     throw error;
   });
   return { ...bound, release, setAccepting, isLastHolder: () => holders.length === 1 };
+}
+
+/** Whether any process listens at `host:port`. */
+export async function isPortInUse(address: string): Promise<boolean> {
+  const probe = createServer((socket) => socket.destroy());
+  try {
+    await open(probe, splitHostPort(address), false);
+    await once(probe.close(), "close");
+    return false;
+  } catch (error) {
+    return errorCodeAndMessage(error).code === "EADDRINUSE";
+  }
 }
 
 function isWanted({ holders }: BoundPort): boolean {

@@ -54,9 +54,14 @@ export class ChangeQueue {
     const inherited: string[] = [];
     const rollback = new CleanupStack();
     const committed = Promise.withResolvers<void>();
+    const checkWanted = (): void => {
+      start?.signal?.throwIfAborted();
+      if (this.#isClosed) throw new MeshError("DRAINING", "the agent is stopping");
+    };
     const change: ConfigChange = {
       bind: { takeOver: start?.takeOver, serveAfter: committed.promise },
       isStart: start !== undefined,
+      checkWanted,
       onPrepare: (step) => void preparations.push(step),
       onRollback: (step) => rollback.defer(step),
       onCommit: (step) => void commits.push(step),
@@ -72,10 +77,6 @@ export class ChangeQueue {
         for (const offer of taken) if (offer.inboundOf === undefined) commits.push(offer.handOver);
         return true;
       },
-    };
-    const checkWanted = (): void => {
-      start?.signal?.throwIfAborted();
-      if (this.#isClosed) throw new MeshError("DRAINING", "the agent is stopping");
     };
     let result: Result;
     try {

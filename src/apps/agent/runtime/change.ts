@@ -10,6 +10,8 @@ export interface ConfigChange {
   readonly bind: BindOptions;
   /** Whether this is the proxy's startup, and not a reload. */
   readonly isStart: boolean;
+  /** Throws if the change was cancelled. A step that waits must call it. */
+  checkWanted(): void;
   /** Registers a step that may fail, such as binding a port. Such steps run after all calls of `offer`. */
   onPrepare(step: () => unknown): void;
   /** Registers a step that undoes a preparation step if a later preparation step fails. */

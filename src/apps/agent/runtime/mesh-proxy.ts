@@ -28,11 +28,13 @@ import {
   type ProxyRoleOptions,
   perProcessConfig,
 } from "./settings.ts";
+import { type TakeOverDependencies, waitForCurrentRules } from "./take-over.ts";
 import { type TraceDependencies, TraceExport } from "./trace-export.ts";
 
 export interface ProxyDependencies
   extends DataPlaneDependencies,
     InstanceDependencies,
+    TakeOverDependencies,
     TraceDependencies {
   readonly processStats: () => ProcessStats;
   /** Whether the process has received its `restartSignal`. */
@@ -158,10 +160,12 @@ export class MeshProxy {
       });
     });
     this.traces.prepare(config, change);
+    // A worker also shares ports, but has no saved state.
+    if (change.bind.takeOver && this.#deps.hasPredecessor) await this.#catchUp(listeners, change);
     this.listeners.prepare(listeners, change);
     const register = await this.instances.prepare(instances, change);
     change.onCommit(() => {
-      if (this.#id === "") this.#start();
+      if (this.#id === "") this.#start([...this.listeners.addresses.values()][0]);
       else this.plane.announceChanges();
       register();
     });
@@ -281,9 +285,18 @@ export class MeshProxy {
     });
   }
 
-  #start(): void {
-    const [listen = ":0"] = this.listeners.addresses.values();
-    this.#id = this.#config.id || defaultAgentId(portOf(listen) ?? 0, "agent");
+  /** Connects to the control plane before any port is bound. */
+  async #catchUp(listeners: readonly ListenerSpec[], change: ConfigChange): Promise<void> {
+    const addresses = listeners.map(({ address }) => address);
+    // The number of a port that the system chooses is not known yet, so the id must be unique in another way.
+    if (portOf(addresses[0] ?? "") === 0)
+      this.#start(undefined, defaultAgentId(this.#deps.newId().slice(-8), "agent"));
+    else this.#start(addresses[0]);
+    await waitForCurrentRules(this.plane, addresses, change, this.#deps);
+  }
+
+  #start(listen = ":0", id = defaultAgentId(portOf(listen) ?? 0, "agent")): void {
+    this.#id = this.#config.id || id;
     this.plane.start();
   }
 }

@@ -16,6 +16,7 @@ import type { EndpointPools } from "../../../proxy/relay/endpoint-pools.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
 import { AdmissionQueues } from "../../../shared/listener/admission.ts";
+import { isPortInUse } from "../../../shared/listener/bound-port.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import {
   type OpenListenerSecurity,
@@ -37,6 +38,7 @@ import { openRequestDependencies, PROBERS_BY_KIND } from "./io/request-dependenc
 import {
   type AgentDirectoryKey,
   type CacheDirectory,
+  type ClaimedDirectory,
   claimStateDirectory,
 } from "./io/state-directory.ts";
 import { MeshProxy } from "./mesh-proxy.ts";
@@ -60,7 +62,7 @@ export interface ProcessRuntime {
   readonly security: OpenListenerSecurity;
   readonly admission: AdmissionQueues;
   readonly changes: ChangeQueue;
-  readonly cache: CacheDirectory;
+  readonly cache: CacheDirectory & Pick<ClaimedDirectory, "hasPredecessor">;
   /** `undefined` if the process has not joined a secured cluster. */
   readonly joined: JoinedIdentity | undefined;
   /** Whether the process has received its `restartSignal`. */
@@ -208,6 +210,9 @@ export async function openProxy(
       withInboundAddress(await withApplicationStart(local, traits.isInPod === true), surroundings),
     isContainerMain: traits.isInPod !== true && isContainerMain(),
     isRestarting: runtime.isRestarting,
+    hasPredecessor: async (addresses) =>
+      runtime.cache.hasPredecessor() ||
+      (await Promise.all(addresses.map(isPortInUse))).includes(true),
     openUplink: workers?.openUplink,
     source: caller && (() => caller),
     workers,

@@ -1,6 +1,7 @@
 import { existsSync, rmdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { hash64 } from "../../../../shared/core/hash.ts";
+import { portOf } from "../../../../shared/core/host-port.ts";
 import { isFolderLockedError, lockFolder } from "../../../../shared/files/folder-lock.ts";
 import { makeFolder } from "../../../../shared/files/make-folder.ts";
 import type { Log } from "../../../../shared/log/log.ts";
@@ -25,6 +26,8 @@ export interface AgentDirectoryKey {
 
 /** A state directory that this process has locked until `release`. */
 export interface ClaimedDirectory extends CacheDirectory {
+  /** Whether another process with the same id or address still runs on these files. */
+  hasPredecessor(): boolean;
   release(): void;
 }
 
@@ -77,6 +80,8 @@ export function claimStateDirectory(
   return {
     path,
     mayWrite: () => hasName || takeOver,
+    hasPredecessor: () =>
+      !lock(`agent-${digest}.lock`) || (portOf(address) !== 0 && !lock(portLock)),
     release() {
       clearInterval(retry);
       for (const release of releases.values()) release();
