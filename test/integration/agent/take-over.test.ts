@@ -10,7 +10,10 @@ import { freeAddress, listenOnFreePort } from "../../support/harness/free-port.t
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
 import { aRoutedMesh } from "../../support/mesh/routed-mesh.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const OPEN = { rules: [{ name: "all", backends: [{ service: "orders" }] }] };
 const CLOSED = { rules: [{ name: "all", backends: [{ service: "notice" }] }] };
@@ -49,12 +52,13 @@ async function aProxyWithOutdatedState(kind: "agent" | "gateway") {
     onTestFinished(() => running.stop());
     return running;
   };
+  const host = kind === "agent" ? "orders.weir" : "shop.example.com";
   /** Sends requests on new connections. @returns the instances that responded */
   const answers = async (count = 30) => {
     const found = new Set<string>();
     for (let i = 0; i < count; i++) {
       const socket = connect(splitHostPort(listen));
-      socket.write("GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n\r\n");
+      socket.write(`GET / HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`);
       const response = (await socket.toArray()).join("");
       found.add(/v1-\w+/.exec(response)?.[0] ?? response);
     }
@@ -106,3 +110,23 @@ test.runIf(IS_LINUX)(
     expect(await answers()).toEqual(["v1-open"]);
   },
 );
+
+test.runIf(IS_LINUX)("an operator's drain outlasts a take-over", async () => {
+  vi.stubEnv("WEIR_LOG_LEVEL", "silent");
+  const { address, api } = await aRoutedMesh();
+  const { port } = await aServer((_, response) => response.end());
+  const settings = `instances: [{ service: orders, id: one, port: ${port} }]`;
+  const flags = { listen: await freeAddress(), stateDir: scratchFolder(), drainDeadline: "0s" };
+  const service = { namespace: "default", service: "orders" };
+  const listed = async () => (await api.registry.listInstances(service)).instances[0];
+  const old = await anAgent(address, settings, flags);
+  const { registrationId } = (await waitUntil("the instance", listed)).instance;
+  await new WeirProcess(["drain", "orders", "one", "--server", address, "--deadline", "1s"]).exited;
+  await anAgent(address, settings, { ...flags, takeOver: true });
+  await waitUntil(
+    "the new registration",
+    async () => (await listed())?.instance.registrationId !== registrationId,
+  );
+  await old.stop();
+  expect(await listed()).toMatchObject({ state: "draining" });
+});

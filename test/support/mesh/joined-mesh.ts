@@ -58,7 +58,13 @@ export async function aMeshWithIdentities() {
     stateDir = scratchFolder(),
   ) {
     const any = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", drainDeadline: "0s" };
-    const flags = { controlPlane: server.address, ...any, stateDir, subscribe: "orders" };
+    const flags = {
+      controlPlane: server.address,
+      ...any,
+      stateDir,
+      namespace: "default",
+      subscribe: "orders",
+    };
     const config = agentConfigFrom({ flags, env: {}, fileText, filePath: "agent.yaml" });
     const running = await runAgent(config, "test", { identity });
     admins.push(running.adminAddress);
