@@ -15,6 +15,7 @@ import {
   aRegisterInput,
   TestAgent,
 } from "../support/control-plane/control-plane.ts";
+import { defaultDatacenter } from "../support/control-plane/datacenter.ts";
 import { XdsTestClient } from "../support/control-plane/xds-client.ts";
 import type { FakeClock } from "../support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../support/registry/builders.ts";
@@ -71,7 +72,11 @@ const PROTOCOLS: Readonly<Record<string, Ask>> = {
     return answerOfList(new XdsTestClient(plane).ask("endpoints", `default/${service}`).endpoints);
   },
   async dns({ access }, service) {
-    const responder = new DnsResponder(access.registry, new EventCounter<DnsResponseCode>([]));
+    const responder = new DnsResponder(
+      access.registry,
+      new EventCounter<DnsResponseCode>([]),
+      defaultDatacenter,
+    );
     const query = encode({ id: 1, questions: [{ name: `${service}.weir`, type: "A" }] });
     const response = responder.respond(query, CALLER.peer, "udp") as Buffer;
     const { rcode = "" } = decode(response) as { rcode?: string };

@@ -1,4 +1,5 @@
 /** Sends mutated requests to a control plane's Consul, Eureka and Nacos APIs, and reads back the accepted data. */
+
 import { openConsulListener } from "../../src/apps/control-plane/compat/consul/consul-listener.ts";
 import { eurekaApi } from "../../src/apps/control-plane/compat/eureka/eureka-api.ts";
 import type { RegistryHttpHandler } from "../../src/apps/control-plane/compat/http/registry-http.ts";
@@ -8,6 +9,7 @@ import { linearRegExp } from "../../src/routing/schema/linear-regexp.ts";
 import { MeshError } from "../../src/shared/core/mesh-error.ts";
 import type { Random } from "../../src/shared/core/random.ts";
 import { aControlPlane, quietLog } from "../support/control-plane/control-plane.ts";
+import { defaultDatacenter } from "../support/control-plane/datacenter.ts";
 import { FakeClock } from "../support/determinism/fake-clock.ts";
 import { mutatedJson, pick, randomEdgeCaseText } from "./json-mutations.ts";
 import {
@@ -56,6 +58,7 @@ export function registryApiFuzzCases(random: Random, note: (input: string) => vo
   const { registry } = plane.access;
   const prober = { probe: async () => ({ ok: true, detail: "" }) };
   const consul = openConsulListener({
+    datacenter: defaultDatacenter,
     registry,
     clock,
     random,

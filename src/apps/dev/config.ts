@@ -36,6 +36,7 @@ const VARIABLES = {
   settleAfter: "WEIR_SETTLE_AFTER",
   dns: "WEIR_DNS",
   consul: "WEIR_CONSUL",
+  datacenter: "WEIR_DATACENTER",
   eureka: "WEIR_EUREKA",
   nacos: "WEIR_NACOS",
   nacosHttp: "WEIR_NACOS_HTTP",
@@ -63,8 +64,14 @@ export const devSchema = z.object({
     ofServer.admin,
     "<host:port> listen address for the control plane's dashboard, health checks and metrics",
   ),
-  ...serverSchema.pick({ dns: true, consul: true, eureka: true, nacos: true, nacosHttp: true })
-    .shape,
+  ...serverSchema.pick({
+    dns: true,
+    consul: true,
+    datacenter: true,
+    eureka: true,
+    nacos: true,
+    nacosHttp: true,
+  }).shape,
   listen: ofAgent.listen,
   admin: setting(
     ofAgent.admin,
@@ -90,6 +97,7 @@ export function devConfigFrom({ flags, env, file }: DevConfigInput): DevConfig {
       ...Object.fromEntries(
         [...COMPAT_LISTENER_NAMES, "logFormat" as const].map((name) => [name, given(name)]),
       ),
+      datacenter: given("datacenter"),
       listen: given("serverListen"),
       admin: given("serverAdmin"),
       adminHosts: given("adminHosts"),

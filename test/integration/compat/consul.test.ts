@@ -9,10 +9,10 @@ import { aServer } from "../../support/mesh/mesh.ts";
 const TOKEN = "0123456789abcdef0123456789abcdef";
 
 /** Starts a server with a token-protected Consul API. @returns `ask`, which sends it a request, and `stop` */
-async function aConsul(folder: string) {
+async function aConsul(folder: string, more: object = {}) {
   const ports = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", consul: "127.0.0.1:0" };
   const tokenFile = writeTokens(join(folder, "tokens"), `shop:${TOKEN}`);
-  const flags = { ...ports, stateDir: folder, settleAfter: "0s", tokenFile };
+  const flags = { ...ports, stateDir: folder, settleAfter: "0s", tokenFile, ...more };
   const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
   onTestFinished(() => server.stop());
   const ask = (path: string, init: RequestInit = {}) =>
@@ -75,3 +75,44 @@ test("the credentials of a Consul check appear on no admin page and in no API re
     expect([text.includes("web"), text.includes("hunter2")]).toEqual([true, false]);
   }
 });
+
+test.each([
+  [undefined, "dc1", ["dc1", ""], "dc2"],
+  ["EU-West,eu", "eu-west", ["eu-west", "EU"], "dc1"],
+])(
+  "with --datacenter %s, the mesh is %s, and answers for no other datacenter",
+  async (datacenter, name, own, other) => {
+    const { ask } = await aConsul(scratchFolder(), { datacenter });
+    const put = (path: string, body: object) =>
+      ask(path, { method: "PUT", body: JSON.stringify(body) });
+    const node = { Node: "n", Address: "127.0.0.1", Service: { Service: "db", Port: 1 } };
+    expect((await put("catalog/register", { ...node, Datacenter: name })).status).toBe(200);
+    // Consul's Go client adds its configured datacenter to every request, and a Consul agent ignores it here.
+    const web = { Name: "web", Port: 2 };
+    expect((await put(`agent/service/register?dc=${other}`, web)).status).toBe(200);
+    const refused = [
+      await ask(`health/service/db?dc=${other}`),
+      await ask(`catalog/service/db?datacenter=${other}`),
+      await put(`catalog/deregister?dc=${other}`, { Node: "n" }),
+      await put("catalog/deregister", { Node: "n", Datacenter: other }),
+      await put("catalog/register", { ...node, Node: "far", Datacenter: other }),
+    ];
+    for (const response of refused) {
+      expect(response.status).toBe(400);
+      expect(await response.text()).toMatch(new RegExp(`"${other}".*--datacenter`));
+    }
+    expect((await ask("health/service/db?peer=far")).status).toBe(400);
+    const read = async (path: string): Promise<unknown> => (await ask(path)).json();
+    const named = { Datacenter: name };
+    for (const dc of own)
+      expect(await read(`health/service/db?dc=${dc}`)).toMatchObject([{ Node: named }]);
+    expect(await read("catalog/datacenters")).toEqual([name]);
+    expect(await read("catalog/service/db")).toMatchObject([named]);
+    expect(await read("catalog/node/n")).toMatchObject({ Node: named });
+    expect(await read("agent/services")).toMatchObject({ web: named });
+    expect(await read("agent/self")).toMatchObject({
+      Config: named,
+      Member: { Tags: { dc: name } },
+    });
+  },
+);

@@ -23,12 +23,12 @@ const HAPROXY = ["/usr/sbin/haproxy", "/usr/local/sbin/haproxy", "/opt/homebrew/
 const run = promisify(execFile);
 
 /** Starts a control plane that serves DNS, with a local instance of `orders` on each of `ports`. */
-async function aMeshWith(ports: readonly number[]) {
+async function aMeshWith(ports: readonly number[], settings: object = {}) {
   const {
     address,
     adminAddress,
     compatListeners: { dns: dnsAddress = "" },
-  } = await aControlPlaneServer({ dns: await freeAddress() });
+  } = await aControlPlaneServer({ dns: await freeAddress(), ...settings });
   for (const port of ports) await registerEndpoint(address, `o-${port}`, port);
   const resolver = new Resolver();
   resolver.setServers([dnsAddress]);
@@ -46,6 +46,20 @@ test("Node's resolver finds instances by Weir and Consul DNS names", async () =>
   await expect(resolver.resolve4("example.com")).rejects.toMatchObject({ code: "EREFUSED" });
   const metrics = await (await fetch(`http://${adminAddress}/metrics`)).text();
   expect(metrics).toContain('weir_dns_answers_total{code="REFUSED"}');
+});
+
+test.each([
+  [{}, "dc1", "dc2"],
+  [{ datacenter: "eu-west" }, "EU-West", "dc1"],
+])("with the settings %o, a name in %s resolves, and none in %s", async (settings, own, other) => {
+  const { resolver } = await aMeshWith([8081], settings);
+  for (const suffix of ["consul", "dc.consul"]) {
+    await expect(resolver.resolve4(`orders.service.${other}.${suffix}`)).rejects.toMatchObject({
+      code: "ENOTFOUND",
+    });
+    expect(await resolver.resolve4(`orders.service.${own}.${suffix}`)).toEqual(["127.0.0.1"]);
+  }
+  expect(await resolver.resolve4("orders.service.consul")).toEqual(["127.0.0.1"]);
 });
 
 test("an unsettled replica answers SERVFAIL instead of NXDOMAIN for an unknown name", async () => {

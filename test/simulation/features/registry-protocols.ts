@@ -11,6 +11,7 @@ import { serviceKey } from "../../../src/shared/core/names.ts";
 import { errorToHttpAnswer } from "../../../src/shared/http/http-caller.ts";
 import type { Principal } from "../../../src/shared/listener/authorizer.ts";
 import { aRegisterInput, quietLog } from "../../support/control-plane/control-plane.ts";
+import { defaultDatacenter } from "../../support/control-plane/datacenter.ts";
 import { simProber } from "../sim-prober.ts";
 import type { SimProcess } from "../sim-process.ts";
 import type { SimulatedMesh } from "../world.ts";
@@ -62,6 +63,7 @@ export function openRegistrationApis(
   const { registry } = plane.access;
   const tcp = simProber(world.network, world.listeners, process);
   const { api: consul } = openConsulListener({
+    datacenter: defaultDatacenter,
     registry,
     clock,
     contact,

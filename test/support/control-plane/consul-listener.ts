@@ -12,6 +12,7 @@ import type { Principal } from "../../../src/shared/listener/authorizer.ts";
 import type { ProbeResult } from "../../../src/shared/probe/prober.ts";
 import type { FakeClock } from "../determinism/fake-clock.ts";
 import { quietLog } from "./control-plane.ts";
+import { defaultDatacenter } from "./datacenter.ts";
 
 /** A response from the Consul API, with its JSON body parsed. */
 export interface ConsulTestResponse {
@@ -38,6 +39,7 @@ export class TestConsul {
     peers?: ConsulListenerOptions["peers"],
   ) {
     this.listener = openConsulListener({
+      datacenter: defaultDatacenter,
       registry: plane.access.registry,
       clock,
       random: () => 0.5,

@@ -9,6 +9,8 @@ const RELAY = "gateway --relay 127.0.0.1:1";
 const AGENT = "agent --drain-deadline 1s --restart-hold 1s --route-hosts a --keep-tcp-ports-open";
 
 test.each<[string, string, Record<string, string>?]>([
+  ["server --datacenter a", "--datacenter"],
+  ["server --datacenter a --dns 127.0.0.1:1", ""],
   ["agent --trace-rate 0.5", "--trace-rate"],
   ["agent --trace-rate 0.5 --config-text 'traces: http://a'", ""],
   [`${HTTPS} --trace-rate 0.5`, "", { OTEL_EXPORTER_OTLP_ENDPOINT: "http://a" }],

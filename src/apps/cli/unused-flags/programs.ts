@@ -77,6 +77,11 @@ const RULES: readonly UnusedFlagRule<ProgramFacts>[] = [
     why: "without --http",
   },
   {
+    flags: ["--datacenter"],
+    when: ({ has }) => !has("consul", "dns"),
+    why: "without --consul or --dns",
+  },
+  {
     flags: ["--image", "--pod-control-plane"],
     when: ({ has }) => !has("webhook", "gatewayApi"),
     why: "without --webhook or --gateway-api",

@@ -24,6 +24,7 @@ import type { StateFiles } from "../state-files.ts";
 import { type ClosedServicesOptions, followClosedServices } from "./closed-services.ts";
 import { closeConnectionsWhileCutOff } from "./closing-while-cut-off.ts";
 import { type ConsulListenerOptions, openConsulListener } from "./consul/consul-listener.ts";
+import { OwnDatacenter } from "./datacenter.ts";
 import { startDnsServer } from "./dns/io/dns-server.ts";
 import { eurekaApi } from "./eureka/eureka-api.ts";
 import { startRegistryHttp } from "./http/registry-listener.ts";
@@ -38,7 +39,7 @@ interface CompatListener {
 }
 
 interface CompatDependencies
-  extends Pick<ConsulListenerOptions, "records" | "peers" | "replicas" | "contact"> {
+  extends Pick<ConsulListenerOptions, "records" | "peers" | "replicas" | "contact" | "datacenter"> {
   readonly registry: RegistryService;
   readonly admission: AdmissionQueues;
   readonly security: ListenerSecurity;
@@ -55,8 +56,8 @@ type OpenOne = (
 ) => Promise<CompatListener>;
 
 const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
-  dns: (listen, { registry, dnsAnswers, replicas }) =>
-    startDnsServer(listen, registry, dnsAnswers, replicas),
+  dns: (listen, { registry, dnsAnswers, datacenter, replicas }) =>
+    startDnsServer(listen, registry, dnsAnswers, datacenter, replicas),
   async consul(listen, { security, stateFiles, ...deps }, { advertise, registryHosts: hostNames }) {
     const prober = proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber });
     const baseDeps = { clock: systemClock, random: Math.random, prober, linearRegExp };
@@ -98,7 +99,7 @@ const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
 };
 
 export interface CompatContext
-  extends Omit<CompatDependencies, "registry" | "records" | "replicas" | "contact"> {
+  extends Omit<CompatDependencies, "registry" | "records" | "replicas" | "contact" | "datacenter"> {
   readonly config: ServerConfig;
   readonly cleanup: CleanupStack;
   readonly plane: {
@@ -123,6 +124,7 @@ export async function openCompatListeners(
     records,
     replicas: watches.peers,
     contact,
+    datacenter: new OwnDatacenter(config.datacenter, systemClock, given.log),
   };
   const compatListeners: Partial<Record<CompatListenerName, string>> = {};
   if (COMPAT_LISTENER_NAMES.some((name) => config[name] !== undefined)) {

@@ -1,7 +1,16 @@
 import { z } from "zod";
 import { addressField, wordsField } from "../../../shared/config/fields.ts";
 import { setting } from "../../../shared/config/setting.ts";
+import { DEFAULT_DATACENTER } from "./datacenter.ts";
 import { readerShape } from "./reader-settings.ts";
+
+const datacenterName = z
+  .string()
+  .toLowerCase()
+  .regex(
+    /^[\w-]{1,63}$/,
+    "must have 1 to 63 letters, digits, hyphens and underscores, such as eu-west",
+  );
 
 export const compatShape = {
   dns: setting(
@@ -11,6 +20,12 @@ export const compatShape = {
   consul: setting(
     addressField.optional(),
     "<host:port> listen address for the Consul-compatible HTTP API (usually port 8500)",
+  ),
+  datacenter: setting(
+    wordsField
+      .pipe(z.array(datacenterName).min(1, "is empty; name a datacenter, such as dc1"))
+      .default([DEFAULT_DATACENTER]),
+    "<names> Consul datacenter names that mean this mesh, in the Consul API and in DNS. Responses show the first name, and queries for other datacenters fail",
   ),
   eureka: setting(
     addressField.optional(),

@@ -12,7 +12,7 @@ import { type ConsulApiOptions, type ConsulRoute, requestSenderOf } from "./cons
 import {
   buildInstanceView,
   type ConsulInstanceView,
-  DATACENTER,
+  inDatacenter,
   nodeAndServiceChecks,
   serviceCheckEntries,
   worstStatus,
@@ -31,9 +31,15 @@ const HTTP_STATUS: Readonly<Record<CheckStatus, number>> = {
   critical: 503,
 };
 
-const viewOf = ({ record, registration }: ConsulServiceRecord): ConsulInstanceView =>
-  buildInstanceView(registration, record.endpoint);
-const serviceEntry = ({ service }: ConsulInstanceView) => ({ ...service, Datacenter: DATACENTER });
+const viewOf = (
+  { record, registration }: ConsulServiceRecord,
+  { datacenter }: ConsulApiOptions,
+): ConsulInstanceView =>
+  inDatacenter(buildInstanceView(registration, record.endpoint), datacenter.name);
+const serviceEntry = ({ service, node }: ConsulInstanceView) => ({
+  ...service,
+  Datacenter: node.Datacenter,
+});
 const checksOf = (instance: ConsulInstanceView) =>
   nodeAndServiceChecks(instance).filter(({ CheckID }) => CheckID !== "serfHealth");
 
@@ -56,7 +62,7 @@ export function agentQueryRoutes(
       const make = async () => {
         const byId = new Map<string, Entry>();
         const add = (found: ConsulServiceRecord) => {
-          for (const entry of found.registration.node ? [] : entries(viewOf(found)))
+          for (const entry of found.registration.node ? [] : entries(viewOf(found, options)))
             byId.set(idOf(entry), entry);
         };
         const pace = new EventLoopPacer();
@@ -85,7 +91,12 @@ export function agentQueryRoutes(
       const [found] = throwIfEmptyAndUnsynced(options, [agent.find(sender, id) ?? []].flat(), id);
       const { name } = (found ?? throwUnknownService(id)).registration.definition;
       const make = async () =>
-        jsonBuffer([agent.find(sender, id) ?? []].flat().map(viewOf).map(serviceEntry)[0] ?? {});
+        jsonBuffer(
+          [agent.find(sender, id) ?? []]
+            .flat()
+            .map((one) => viewOf(one, options))
+            .map(serviceEntry)[0] ?? {},
+        );
       return answers.answer(request, `${sender.origin.address} ${name}`, {
         since: answers.ofService(name, make),
         isOwn: true,
@@ -102,7 +113,7 @@ function healthQueries(options: ConsulApiOptions): Record<string, ConsulRoute> {
     all: readonly ConsulServiceRecord[],
   ): ConsulInstanceView[] => {
     for (const { record } of all) registry.checkRight(request.caller, "watch", record.service.key);
-    return all.map(viewOf);
+    return all.map((one) => viewOf(one, options));
   };
   return {
     "GET agent/health/service/id/": (request, id) => {
@@ -166,9 +177,9 @@ function health(
 }
 
 function selfOf(options: ConsulApiOptions): object {
-  const { registry, softwareVersion } = options;
+  const { registry, softwareVersion, datacenter } = options;
   const Config = {
-    Datacenter: DATACENTER,
+    Datacenter: datacenter.name,
     NodeName: registry.replicaId,
     Server: true,
     Version: softwareVersion,
@@ -176,7 +187,7 @@ function selfOf(options: ConsulApiOptions): object {
   return { Config, Member: memberOf(options), Meta: {} };
 }
 
-function memberOf({ registry, host, softwareVersion }: ConsulApiOptions): object {
-  const Tags = { dc: DATACENTER, role: "consul", build: softwareVersion };
+function memberOf({ registry, host, softwareVersion, datacenter }: ConsulApiOptions): object {
+  const Tags = { dc: datacenter.name, role: "consul", build: softwareVersion };
   return { Name: registry.replicaId, Addr: host, Port: CONSUL_SERVER_PORT, Tags, Status: 1 };
 }

@@ -5,7 +5,12 @@ import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { CHECK_STATUSES, type CheckDefinition } from "./check-definition.ts";
 import type { ConsulRequestSender } from "./consul-agent.ts";
 import { objectSchema, parseJsonBody, textSchema } from "./consul-json.ts";
-import { type ConsulApiOptions, type ConsulRoute, requestSenderOf } from "./consul-route.ts";
+import {
+  type ConsulApiOptions,
+  type ConsulRoute,
+  checkDatacenter,
+  requestSenderOf,
+} from "./consul-route.ts";
 import type { CatalogNode } from "./registration.ts";
 import { serviceShape, toServiceDefinition } from "./service-definition.ts";
 
@@ -25,6 +30,7 @@ const check = objectSchema({
 
 const entry = objectSchema({
   id: textSchema,
+  datacenter: textSchema,
   node: nodeName,
   address: z.string({ error: "is missing; give the node's address" }).min(1),
   nodemeta: pairs,
@@ -37,22 +43,26 @@ const entry = objectSchema({
   checks: z.array(check).default([]),
 });
 
-const removal = objectSchema({ node: nodeName, serviceid: textSchema, checkid: textSchema });
+const removal = objectSchema({
+  datacenter: textSchema,
+  node: nodeName,
+  serviceid: textSchema,
+  checkid: textSchema,
+});
 
 /** The `PUT` routes under `/v1/catalog`, for machines without an agent. Their checks have a static status. */
 export function catalogRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {
   const { agent, registry } = options;
   return {
     "PUT catalog/register": async (request) => {
-      await register(
-        options,
-        requestSenderOf(request, options),
-        parseJsonBody(entry, request.body),
-      );
+      const given = parseJsonBody(entry, request.body);
+      checkDatacenter(options, given.datacenter);
+      await register(options, requestSenderOf(request, options), given);
       return DONE;
     },
     "PUT catalog/deregister": async (request) => {
-      const { node, serviceid, checkid } = parseJsonBody(removal, request.body);
+      const { datacenter, node, serviceid, checkid } = parseJsonBody(removal, request.body);
+      checkDatacenter(options, datacenter);
       for (const found of agent.ofNode(node)) {
         const { id, checks } = found.registration.definition;
         if (serviceid === id || serviceid + checkid === "")

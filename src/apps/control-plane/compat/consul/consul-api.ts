@@ -1,9 +1,10 @@
-import type { RegistryHttpHandler } from "../http/registry-http.ts";
+import { invalidArgument } from "../../../../shared/core/violations.ts";
+import type { RegistryHttpHandler, RegistryHttpRequest } from "../http/registry-http.ts";
 import { agentQueryRoutes } from "./agent-queries.ts";
 import { agentRoutes } from "./agent-routes.ts";
 import { catalogRoutes } from "./catalog-routes.ts";
 import { ConsulResponseCache } from "./consul-response-cache.ts";
-import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
+import { type ConsulApiOptions, type ConsulRoute, checkDatacenter } from "./consul-route.ts";
 import { queryRoutes } from "./query-routes.ts";
 import { unsupportedPathResponse } from "./unsupported.ts";
 
@@ -18,11 +19,23 @@ export function consulApi(options: ConsulApiOptions): RegistryHttpHandler {
     options.registry.checkCaller(request.caller);
     const method = request.method === "HEAD" ? "GET" : request.method;
     const found = routeOf(routes, method, path);
-    if (found !== undefined) return found.route(request, found.name);
+    if (found !== undefined) {
+      checkSite(options, request);
+      return found.route(request, found.name);
+    }
     const other = ["PUT", "GET"].find((one) => routeOf(routes, one, path) !== undefined);
     if (other === undefined) return unsupportedPathResponse(path);
     return { status: 405, headers: { allow: other }, body: `use ${other} for this path\n` };
   };
+}
+
+/** @throws MeshError INVALID_ARGUMENT if the request is meant for another datacenter or a peered cluster */
+function checkSite(options: ConsulApiOptions, { path, query }: RegistryHttpRequest): void {
+  // Clients add their configured datacenter to every request, and Consul ignores it for the paths of the local agent.
+  if (path[1] === "agent") return;
+  checkDatacenter(options, query.get("dc") || query.get("datacenter") || "");
+  if (query.get("peer"))
+    throw invalidArgument([{ field: "peer", description: "Weir has no peered Consul clusters" }]);
 }
 
 export function consulRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {

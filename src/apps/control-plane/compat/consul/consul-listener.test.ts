@@ -146,7 +146,11 @@ test("a blocking query returns only when its result changes", async () => {
     told.push(target);
     return next.index - first.index;
   };
-  const targets = ["health/service/web?tag=v1", "health/state/any?near=x", "catalog/services?dc=x"];
+  const targets = [
+    "health/service/web?tag=v1",
+    "health/state/any?near=x",
+    "catalog/services?dc=dc1",
+  ];
   const waiting = targets.map((target) => ask(`/v1/${target}`));
   await settle();
   expect(told).toEqual([]);

@@ -9,7 +9,7 @@ import { type ConsulManagerOptions, ConsulServiceManager } from "./service-manag
 
 export interface ConsulListenerOptions
   extends ConsulManagerOptions,
-    Pick<ConsulApiOptions, "softwareVersion" | "replicas" | "linearRegExp"> {
+    Pick<ConsulApiOptions, "softwareVersion" | "replicas" | "linearRegExp" | "datacenter"> {
   /** Omitted for a standalone replica. */
   readonly peers?: ConsulPeers | undefined;
   /** The state file `consul`. Omitted if there is no state directory. */

@@ -1,5 +1,7 @@
+import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { ReplicaAddress } from "../../../../shared/grpc/client/destination.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
+import type { OwnDatacenter } from "../datacenter.ts";
 import type { RegistryHttpRequest } from "../http/registry-http.ts";
 import type { ConsulAgent, ConsulRequestSender } from "./consul-agent.ts";
 import { callerMachineOf } from "./machines.ts";
@@ -8,6 +10,7 @@ import type { ConsulManagerOptions, ConsulServiceManager } from "./service-manag
 export interface ConsulApiOptions
   extends Pick<ConsulManagerOptions, "registry" | "clock" | "contact"> {
   readonly softwareVersion: string;
+  readonly datacenter: OwnDatacenter;
   /** Returns the replicas that have an address. The API lists them as Consul servers. */
   readonly replicas: () => readonly ReplicaAddress[];
   /** Compiles a regular expression that runs in linear time, because the pattern comes from a client. */
@@ -23,6 +26,12 @@ export type ConsulRoute = (
   request: RegistryHttpRequest,
   name: string,
 ) => HttpAnswer | Promise<HttpAnswer>;
+
+/** @throws MeshError INVALID_ARGUMENT */
+export function checkDatacenter({ datacenter }: ConsulApiOptions, asked: string): void {
+  const why = datacenter.whyRefused(asked);
+  if (why !== undefined) throw new MeshError("INVALID_ARGUMENT", why);
+}
 
 export function requestSenderOf(
   request: RegistryHttpRequest,

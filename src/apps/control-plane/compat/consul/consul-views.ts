@@ -14,14 +14,12 @@ import { CONSUL_SERVER_PORT } from "../../../../shared/core/consul-names.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { DEFAULT_WEIGHT } from "../../../../shared/core/instance.ts";
 import type { ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
+import { DEFAULT_DATACENTER } from "../datacenter.ts";
 import type { CheckDefinition, CheckStatus } from "./check-definition.ts";
 import { MACHINE_CHECK_ID, UNCHECKED_MACHINE } from "./machine-check.ts";
 import { type CatalogNode, type ConsulRegistration, decodeConsulNative } from "./registration.ts";
 import type { CheckResult } from "./running-check.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
-
-/** Consul's default datacenter name. Weir has no datacenters. */
-export const DATACENTER = "dc1";
 
 export interface CheckView {
   readonly CheckID: string;
@@ -165,6 +163,12 @@ export const SAMPLE_INSTANCE_VIEW: ConsulInstanceView = {
   checks: [{ ...machineCheck(), CheckID: "service:consul" }],
 };
 
+/** Views are built in the default datacenter, so that the usual case needs no copy. */
+export function inDatacenter(instance: ConsulInstanceView, name: string): ConsulInstanceView {
+  const { node } = instance;
+  return node.Datacenter === name ? instance : { ...instance, node: { ...node, Datacenter: name } };
+}
+
 export function worstStatus(checks: readonly Pick<CheckView, "Status">[]): CheckStatus {
   const has = (status: CheckStatus) => checks.some(({ Status }) => Status === status);
   if (has("critical")) return "critical";
@@ -229,7 +233,7 @@ export function buildNodeView(node: string | CatalogNode) {
     ID: id,
     Node: name,
     Address: address,
-    Datacenter: DATACENTER,
+    Datacenter: DEFAULT_DATACENTER,
     TaggedAddresses: taggedAddresses,
     Meta: meta,
   };

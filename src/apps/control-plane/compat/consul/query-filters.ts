@@ -1,6 +1,11 @@
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { ConsulApiOptions } from "./consul-route.ts";
-import { type ConsulInstanceView, SAMPLE_INSTANCE_VIEW, worstStatus } from "./consul-views.ts";
+import {
+  type ConsulInstanceView,
+  inDatacenter,
+  SAMPLE_INSTANCE_VIEW,
+  worstStatus,
+} from "./consul-views.ts";
 import { parseFilter } from "./filter.ts";
 
 const PARAMETERS = ["tag", "passing", "node-meta", "filter"];
@@ -8,12 +13,14 @@ const PARAMETERS = ["tag", "passing", "node-meta", "filter"];
 export class QueryFilters {
   /** A cache key that is equal for queries with the same filters; `""` without filters. */
   readonly key: string;
+  readonly datacenter: string;
   readonly #query: URLSearchParams;
   readonly #linearRegExp: ConsulApiOptions["linearRegExp"];
 
-  constructor(query: URLSearchParams, { linearRegExp }: ConsulApiOptions) {
+  constructor(query: URLSearchParams, { linearRegExp, datacenter }: ConsulApiOptions) {
     const given = PARAMETERS.filter((name) => query.has(name));
     this.key = given.map((name) => JSON.stringify([name, query.getAll(name).sort()])).join();
+    this.datacenter = datacenter.name;
     this.#query = query;
     this.#linearRegExp = linearRegExp;
   }
@@ -41,7 +48,8 @@ export class QueryFilters {
         pairs.every(([, key = "", value]) => one.node.Meta[key] === value) &&
         tags.every((tag) => one.service.Tags.some((own) => lowerCase(own) === tag)) &&
         (!isPassing || worstStatus([...one.nodeChecks, ...one.checks]) === "passing");
-      return isChosen ? ([entriesOf(one)].flat() as Entry[]).filter(passes) : [];
+      if (!isChosen) return [];
+      return ([entriesOf(inDatacenter(one, this.datacenter))].flat() as Entry[]).filter(passes);
     };
   }
 }

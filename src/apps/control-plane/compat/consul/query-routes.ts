@@ -18,7 +18,7 @@ import type { ConsulResponseCache } from "./consul-response-cache.ts";
 import type { ConsulApiOptions, ConsulRoute } from "./consul-route.ts";
 import {
   type ConsulInstanceView,
-  DATACENTER,
+  inDatacenter,
   nodeAndServiceChecks,
   replicaInstanceView,
   SAMPLE_INSTANCE_VIEW,
@@ -100,7 +100,7 @@ export function queryRoutes(
     "GET catalog/nodes": ofAll((selection) => nodes(lists, selection)),
     "GET catalog/node/": ofAll((selection, name) => node(lists, selection, name, true)),
     "GET catalog/node-services/": ofAll((selection, name) => node(lists, selection, name, false)),
-    "GET catalog/datacenters": constant([DATACENTER]),
+    "GET catalog/datacenters": (request) => answers.constant(request, [options.datacenter.name]),
     "GET catalog/service/": ofService(toCatalogEntry),
     "GET health/service/": ofService(toHealthEntry),
     "GET health/checks/": ofService(serviceCheckEntries),
@@ -171,7 +171,7 @@ function node(lists: CatalogIndexes, selection: QueryFilters, name: string, isBy
   return async (catalog) => {
     const instances: ConsulInstanceView[] = [];
     await new EventLoopPacer().each(await lists.at(catalog, name), (one) =>
-      instances.push(toConsulInstance(one, true)),
+      instances.push(inDatacenter(toConsulInstance(one, true), selection.datacenter)),
     );
     const services = instances.flatMap(entries);
     const Services = isById ? Object.fromEntries(services.map((one) => [one.ID, one])) : services;

@@ -35,6 +35,7 @@ function ask(type: string, given: readonly Given[], name = "orders.weir", isComp
   return answerDnsQuestion(name, type, {
     list,
     isComplete,
+    isOwnDatacenter: () => true,
     isIp: (text) => isIP(text) !== 0,
     random,
   });
@@ -156,7 +157,7 @@ test("the chance that a DNS answer lists an instance first is proportional to th
   const random = seededRandom(7);
   const list = () =>
     toDnsEndpoints([endpoint({ at: one, weight: 300 }), endpoint({ at: two, weight: 100 })]);
-  const source = { list, isComplete: true, isIp: () => false, random };
+  const source = { list, isComplete: true, isOwnDatacenter: () => true, isIp: () => false, random };
   let first = 0;
   for (let i = 0; i < 4_000; i++) {
     const [record] = answerDnsQuestion("orders.weir", "A", source).records;
@@ -171,6 +172,7 @@ test("a DNS answer for a very large service lists a random subset of 1,000 prima
   const source = {
     list: () => endpoints,
     isComplete: true,
+    isOwnDatacenter: () => true,
     isIp: () => false,
     random: seededRandom(5),
   };

@@ -6,7 +6,7 @@ import type {
   SrvRecord,
 } from "../../../../../shared/dns/core/dns-message.ts";
 import { type DnsEndpoint, selectDnsEndpoints } from "./dns-endpoint.ts";
-import { instanceDnsName, parseDnsName } from "./dns-name.ts";
+import { type DnsName, instanceDnsName, parseDnsName } from "./dns-name.ts";
 
 export interface DnsAnswerInputs {
   /** Empty for an unknown service. @param tag `""` for all endpoints */
@@ -14,6 +14,8 @@ export interface DnsAnswerInputs {
   /** Whether the data is authoritative: a service that is not listed does not exist. */
   readonly isComplete: boolean;
   isIp(text: string): boolean;
+  /** @param name `""` if the question names no datacenter */
+  isOwnDatacenter(name: string): boolean;
   readonly random: Random;
 }
 
@@ -37,16 +39,23 @@ export function answerDnsQuestion(text: string, type: string, source: DnsAnswerI
       return { code: "NOERROR", zone, records: ofType(type, [name.ip]) };
     case "unknown":
       return { code: "NXDOMAIN", zone, records: [] };
-    case "service": {
-      const { hashed, service, tag } = name;
-      const key = hashed !== undefined && source.list(hashed, "").length > 0 ? hashed : service;
-      const chosen = selectDnsEndpoints(source.list(key, tag), source.random);
-      // Clients treat NXDOMAIN as final, so SERVFAIL is returned while instances may still re-register.
-      const nothing = source.isComplete ? "NXDOMAIN" : "SERVFAIL";
-      const records = type === "SRV" ? srvRecords(chosen, zone) : addresses(chosen, type);
-      return { code: chosen.length === 0 ? nothing : "NOERROR", zone, records };
-    }
+    case "service":
+      return serviceAnswer(name, type, source);
   }
+}
+
+function serviceAnswer(
+  { zone, hashed, service, tag, datacenter = "" }: Extract<DnsName, { kind: "service" }>,
+  type: string,
+  source: DnsAnswerInputs,
+): DnsAnswer {
+  if (!source.isOwnDatacenter(datacenter)) return { code: "NXDOMAIN", zone, records: [] };
+  const key = hashed !== undefined && source.list(hashed, "").length > 0 ? hashed : service;
+  const chosen = selectDnsEndpoints(source.list(key, tag), source.random);
+  // Clients treat NXDOMAIN as final, so SERVFAIL is returned while instances may still re-register.
+  const nothing = source.isComplete ? "NXDOMAIN" : "SERVFAIL";
+  const records = type === "SRV" ? srvRecords(chosen, zone) : addresses(chosen, type);
+  return { code: chosen.length === 0 ? nothing : "NOERROR", zone, records };
 }
 
 /** Returns address records for the first priority level only, because these records cannot mark a backup or limit its share. */

@@ -17,6 +17,7 @@ export type DnsName =
       /** The key used if the Consul name collided with another name. It is looked up before `service`. */
       readonly hashed?: ServiceKey | undefined;
       readonly tag: string;
+      readonly datacenter?: string | undefined;
     }
   | { readonly kind: "address"; readonly zone: string; readonly ip: string }
   | { readonly kind: "unknown"; readonly zone: string };
@@ -29,6 +30,7 @@ interface Wanted {
   readonly service: string;
   readonly namespace?: string | undefined;
   readonly tag?: string;
+  readonly datacenter?: string | undefined;
 }
 
 /**
@@ -48,7 +50,7 @@ export function parseDnsName(text: string, isIp: (text: string) => boolean): Dns
   const { service = "", namespace = DEFAULT_NAMESPACE, tag = "" } = wanted ?? {};
   if (zone === CONSUL_DOMAIN && service !== "") {
     const [plain, hashed] = consulNameToServiceKeys(service);
-    return { kind: "service", zone, service: plain, hashed, tag };
+    return { kind: "service", zone, service: plain, hashed, tag, datacenter: wanted?.datacenter };
   }
   // Both names come from the client, so validate them before building a service key.
   if (!isName(service) || !isName(namespace)) return { kind: "unknown", zone };
@@ -86,11 +88,11 @@ function meshService(labels: readonly string[]): Wanted | undefined {
 
 function consulService(labels: readonly string[]): Wanted | undefined {
   const marker = labels.lastIndexOf("service");
-  const [, suffix = "dc", ...rest] = labels.slice(marker + 1);
-  // Weir has no datacenters, so any datacenter name is accepted.
+  const [datacenter, suffix = "dc", ...rest] = labels.slice(marker + 1);
   if (marker < 1 || suffix !== "dc" || rest.length > 0) return undefined;
   const named = labels.slice(0, marker);
-  return srvForm(named) ?? { service: named.pop() ?? "", tag: named.join(".") };
+  const wanted = srvForm(named) ?? { service: named.pop() ?? "", tag: named.join(".") };
+  return { ...wanted, datacenter };
 }
 
 /** Parses the form `_orders._tcp` (RFC 2782). Consul allows a tag in place of the protocol. */

@@ -16,6 +16,7 @@ import {
 } from "../../../../../shared/dns/dns-response.ts";
 import type { ReplicaAddress } from "../../../../../shared/grpc/client/destination.ts";
 import { isMissingService } from "../../../missing-service.ts";
+import type { OwnDatacenter } from "../../datacenter.ts";
 import { answerDnsQuestion } from "../core/dns-answer.ts";
 import { type DnsEndpoint, toDnsEndpoints } from "../core/dns-endpoint.ts";
 
@@ -53,14 +54,17 @@ interface Listed {
 export class DnsResponder {
   readonly #registry: DnsRegistry;
   readonly #answers: EventCounter<DnsResponseCode>;
+  readonly #datacenter: OwnDatacenter;
   readonly #replicas: ListReplicas;
   readonly #listed = new WeakMap<ServiceView, Listed>();
 
   constructor(
     registry: DnsRegistry,
     answers: EventCounter<DnsResponseCode>,
+    datacenter: OwnDatacenter,
     replicas: ListReplicas = () => [],
   ) {
+    this.#datacenter = datacenter;
     this.#replicas = replicas;
     this.#registry = registry;
     this.#answers = answers;
@@ -101,6 +105,7 @@ export class DnsResponder {
       list: (service, tag) => this.#endpointsOf(service, tag, peer),
       isComplete: this.#registry.knowledge.canDenyExistence,
       isIp: (text) => isIP(text) !== 0,
+      isOwnDatacenter: (asked) => this.#datacenter.whyRefused(asked) === undefined,
       random: Math.random,
     });
   }

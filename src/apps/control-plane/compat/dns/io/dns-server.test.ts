@@ -7,6 +7,7 @@ import {
   aControlPlane,
   aRegisterInput,
 } from "../../../../../../test/support/control-plane/control-plane.ts";
+import { defaultDatacenter } from "../../../../../../test/support/control-plane/datacenter.ts";
 import { FakeClock } from "../../../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../../../test/support/determinism/seeded-random.ts";
 import { freeAddress } from "../../../../../../test/support/harness/free-port.ts";
@@ -39,7 +40,12 @@ beforeEach(async () => {
   // Advance the clock, so that the batched registry changes are published.
   clock.advance(100);
   answers = new EventCounter<DnsResponseCode>([]);
-  const server = await startDnsServer(await freeAddress(), plane.access.registry, answers);
+  const server = await startDnsServer(
+    await freeAddress(),
+    plane.access.registry,
+    answers,
+    defaultDatacenter,
+  );
   onTestFinished(() => server.stop());
   port = Number(server.address.split(":").at(-1));
 });
