@@ -13,7 +13,7 @@ const cache = new WeakMap<ServiceRules, { isAllowed: Filter | undefined; filters
 
 /**
  * Returns the version since which agents know a replacement for an instance in every rule that may use it;
- * `undefined` if one rule has none. A version that the Route excludes is not a replacement.
+ * `undefined` if one rule has none. Only an instance that the rule selects is a replacement.
  * @param isAllowed selects the endpoints that agents may call
  */
 export function replacedSince(

@@ -65,7 +65,7 @@ const WITHOUT_CANARY = readRules(serviceKey("default", "orders"), [
     spec: JSON.stringify({
       backends: [
         { subset: { version: "canary" }, weight: 0 },
-        { subset: { version: "main" }, weight: 100 },
+        { subset: { version: "" }, weight: 100 },
       ],
     }),
   },

@@ -43,14 +43,12 @@ export function splitSharesOf(
       ({ service, subset }) =>
         service === rules.service && healthy.some(({ metadata }) => isInSubset(metadata, subset)),
     );
-  const lastResort = lastResortOf(rules, split);
-  const groups = (split.failsWhenEmpty ? [split] : [split, lastResort]).flatMap((one) => [
-    one.backends,
-    ...fallbackGroups(one),
-  ]);
+  const groups = [split.backends, ...fallbackGroups(split)];
   const backends = groups.map(serving).find(({ length }) => length > 0);
-  if (backends === undefined)
-    return split.failsWhenEmpty ? new Map() : undivided(endpoints, lastResort.rest);
+  if (backends === undefined) {
+    const [lastResort] = split.backends.flatMap((one) => lastResortOf(rules, split, one) ?? []);
+    return lastResort === undefined ? new Map() : undivided(endpoints, lastResort);
+  }
   if (backends.every(({ subset }) => subset === undefined)) return undefined;
   const total = backends.reduce((sum, { weight }) => sum + weight, 0);
   const shares = new Map<Endpoint, SplitShare>();

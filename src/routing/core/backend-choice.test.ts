@@ -20,7 +20,7 @@ interface Setting {
 
 /**
  * Returns the instances that 200 requests to `orders` can reach.
- * @param instances words of the form `[SERVICE/]VERSION[:STATE]`
+ * @param instances words of the form `[SERVICE/]VERSION[+TENANT][:STATE]`
  */
 function reached(
   route: RouteSpec,
@@ -29,12 +29,13 @@ function reached(
 ): string {
   const all = instances.split(" ").map((word) => {
     const [name = "", state = "up"] = word.split(":");
-    const [version = "", service = "orders"] = name.split("/").reverse();
+    const [labels = "", service = "orders"] = name.split("/").reverse();
+    const [version = "", tenant = ""] = labels.split("+");
     return {
       name,
       state,
       key: serviceKey("default", service),
-      labels: new Map([["version", version]]),
+      labels: new Map(Object.entries({ version, tenant })),
     };
   });
   const members = (service: ServiceKey, subset: LabelSubset | undefined) =>
@@ -95,12 +96,6 @@ describe("an ejection", () =>
       "v1:ejected v2",
       "v1",
     ],
-    [
-      "at the top level opens nothing",
-      { ...rule(v("v1")), backends: [v("v2")] },
-      "v2:ejected v3",
-      "v2",
-    ],
     ["does not open a rollout at 0 %", {}, "v1:ejected v2", "v1", { rollout: { to, percent: 0 } }],
     [
       "does not open a retired version",
@@ -112,24 +107,26 @@ describe("an ejection", () =>
     ["yields to another region", rule(v("v1"), v("v2")), "v1:ejected v2:foreign", "v2"],
   ]));
 
-describe("the last resort", () => {
+describe("a rule whose backend is down", () => {
   const dark = [v("v1"), v("v2", 0)];
-  const mirror = { subset: to };
+  const promoted = { rollout: { to, retired: [{ version: "v1" }] } };
+  const acme = rule({ subset: { tenant: "acme" } });
   check([
-    ["omits a top-level weight of 0", { backends: dark }, "v2 v3", "v3"],
-    ["omits a rule's weight of 0", rule(...dark), "v2 v3", "v3"],
-    ["omits it even if the top level uses it", { ...rule(...dark), backends: [v("v2")] }, "v2", ""],
-    ["omits a mirror", { rules: [{ backends: [v("v1")], mirror }] }, "v2", ""],
+    ["reaches no instance that it does not select", rule(v("v1")), "v2 v3", ""],
+    ["reaches none from the top level either", { backends: [v("v1")] }, "v2", ""],
+    ["does not use the top-level backends", { ...rule(v("v1")), backends: [v("v2")] }, "v2", ""],
+    ["omits a weight of 0", rule(...dark), "v2 v3", ""],
+    ["omits a mirror", { rules: [{ backends: [v("v1")], mirror: { subset: to } }] }, "v2", ""],
+    ["moves the share to its other backends", rule(v("v1", 99), v("v2")), "v2 v3", "v2"],
+    ["uses a declared fallback", rule(v("v1"), { subset: to, fallback: true }), "v2 v3", "v2"],
+    ["can declare the whole service as a fallback", rule(v("v1"), spare("orders")), "v3", "v3"],
+    ["uses a draining instance that it selects", rule(v("v2")), "v2:draining v3", "v2"],
+    ["returns to a rollout's old version", {}, "v1", "v1", { rollout: { to, percent: 100 } }],
+    ["returns to a retired version", {}, "v1", "v1", promoted],
+    ["returns only within its subset", acme, "v1+acme v1+globex v2+globex", "v1+acme", promoted],
+    ["keeps the port", rule({ port: "admin" }), "v1", "v1@admin", promoted],
     [
-      "includes a mirror that has a share",
-      { backends: [v("v2")], rules: [{ backends: [v("v1")], mirror }] },
-      "v2",
-      "v2",
-    ],
-    ["includes what the rule selects", { ...rule(v("v2")), backends: dark }, "v2:draining", "v2"],
-    ["keeps the port", rule({ ...v("v1"), port: "admin" }), "v3", "v3@admin"],
-    [
-      "includes a new version that replaced the old one",
+      "uses a new version that replaced the old one",
       {},
       "v2",
       "v2",

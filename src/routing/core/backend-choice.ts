@@ -104,17 +104,12 @@ export function replacementOf(
   if (ofRule?.isFallback)
     return find((one) => one === ofRule || facts.isLoading?.(one) === true) ?? ofRule;
   if (ofRule !== undefined) return ofRule;
-  let last = first;
-  if (first.service === rules.service && !split.failsWhenEmpty && !find(hasInstances)) {
-    const lastResort = lastResortOf(rules, split, first.port);
-    open.push(lastResort.backends, ...fallbackGroups(lastResort));
-    if (!find(hasInstances)) {
-      last = lastResort.rest;
-      open.push([last]);
-    }
-    const ofRoute = find(canServe);
-    if (ofRoute !== undefined) return ofRoute;
+  const lastResort = find(hasInstances) ? undefined : lastResortOf(rules, split, first);
+  if (lastResort !== undefined) {
+    if (canServe(lastResort)) return lastResort;
+    open.push([lastResort]);
   }
+  const last = lastResort ?? first;
   const isAwaitingReplacement: BackendTest = (one) => facts.isAwaitingReplacement?.(one) === true;
   return (
     find((one) => facts.canFailOver?.(one.service, failoverSubset(rules, split, one)) === true) ??

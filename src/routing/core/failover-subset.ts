@@ -1,10 +1,10 @@
-import type { LabelSubset } from "./label-subset.ts";
-import { lastResortOf } from "./last-resort.ts";
+import { includesLabels, type LabelSubset } from "./label-subset.ts";
+import { selectedLabels } from "./last-resort.ts";
 import type { ServiceRules } from "./service-rules.ts";
-import type { Backend, TrafficSplit } from "./split.ts";
+import { type Backend, backendsAndFallbacks, type TrafficSplit } from "./split.ts";
 
 /** Balancers are cached by the identity of their subset. */
-const subsets = new WeakMap<Backend, LabelSubset>();
+const subsets = new WeakMap<Backend | ServiceRules, LabelSubset | undefined>();
 
 /**
  * Returns the instances of another region that may replace a backend; `undefined` means all instances. The labels that
@@ -17,12 +17,23 @@ export function failoverSubset(
   backend: Backend,
 ): LabelSubset | undefined {
   if (backend.service === rules.service && split === rules.fallback.split && !split.failsWhenEmpty)
-    return lastResortOf(rules, split).rest.subset;
+    return withoutWithheld(rules);
   const { routeLabels: labels } = backend;
   if (labels === undefined) return backend.subset;
-  const except = backend.subset?.except;
-  if (Object.keys(labels).length === 0 && except === undefined) return undefined;
-  const subset = subsets.get(backend) ?? { labels, without: [], except };
+  if (Object.keys(labels).length === 0) return undefined;
+  const subset = subsets.get(backend) ?? { labels, without: [] };
   subsets.set(backend, subset);
+  return subset;
+}
+
+/** Leaves out the subsets that have the weight 0 or receive mirrored requests, unless the top level selects them. */
+function withoutWithheld(rules: ServiceRules): LabelSubset | undefined {
+  if (subsets.has(rules)) return subsets.get(rules);
+  const without = selectedLabels(rules, backendsAndFallbacks(rules.fallback.split));
+  const except = rules.withheld
+    .filter((labels) => !without.some((wider) => includesLabels(labels, wider)))
+    .map((labels) => ({ labels, without }));
+  const subset = except.length === 0 ? rules.whole.subset : { labels: {}, without: [], except };
+  subsets.set(rules, subset);
   return subset;
 }

@@ -1,36 +1,30 @@
-/** Determines where a rule's requests may go when none of its backends has a healthy instance. */
+/** Determines where a rule's requests may go when none of its backends and fallbacks has a healthy instance. */
 import { includesLabels, type LabelSubset, labelsText } from "./label-subset.ts";
 import type { Labels } from "./route-spec.ts";
 import type { ServiceRules } from "./service-rules.ts";
 import { atPort, type Backend, backendsAndFallbacks, type TrafficSplit } from "./split.ts";
 
-/** The Route's top-level backends and fallbacks, and then `rest`, all without the versions that the Route excludes. */
-export interface LastResort extends Pick<TrafficSplit, "fallbacks"> {
-  readonly backends: readonly Backend[];
-  /** Includes versions without a share of a rollout, because a deployment may have stopped all other versions. */
-  readonly rest: Backend;
-}
-
 /** Balancers are cached by the identity of their subset. */
-const cache = new WeakMap<TrafficSplit, Map<string | undefined, LastResort>>();
+const cache = new WeakMap<TrafficSplit, Map<string | undefined, Backend>>();
 
-/** @param port the port that the rule selected for the request */
-export function lastResortOf(rules: ServiceRules, split: TrafficSplit, port?: string): LastResort {
-  const byPort = cache.get(split) ?? new Map<string | undefined, LastResort>();
+/**
+ * Returns all instances that the rule itself selects at the backend's port. They include draining instances, and versions
+ * without a share of a rollout, because a deployment may have stopped all others. An instance that the rule does not select
+ * may hold other data, such as another customer's, and is never included.
+ * @returns `undefined` if the backend has no last resort
+ */
+export function lastResortOf(
+  rules: ServiceRules,
+  split: TrafficSplit,
+  backend: Backend,
+): Backend | undefined {
+  if (split.failsWhenEmpty || !isOwn(rules, backend)) return undefined;
+  const { port } = backend;
+  const byPort = cache.get(split) ?? new Map<string | undefined, Backend>();
   const known = byPort.get(port);
   if (known !== undefined) return known;
-  const except = exclusionsOf(rules, split);
-  const narrow = (backend: Backend): Backend => {
-    if (backend.service !== rules.service) return backend;
-    const narrowed = excluding(backend, except, backend === rules.whole);
-    return backend.port === undefined ? atPort(narrowed, port) : narrowed;
-  };
-  const { backends, fallbacks } = rules.fallback.split;
-  const lastResort = {
-    backends: backends.map(narrow),
-    fallbacks: fallbacks.map(narrow),
-    rest: narrow(rules.whole),
-  };
+  const atSamePort = backendsAndFallbacks(split).filter((one) => one.port === port);
+  const lastResort = atPort(unionOf(selectedLabels(rules, atSamePort), rules.whole), port);
   cache.set(split, byPort.set(port, lastResort));
   return lastResort;
 }
@@ -38,40 +32,31 @@ export function lastResortOf(rules: ServiceRules, split: TrafficSplit, port?: st
 /** Returns the subsets in which a draining instance serves until the same subset has a replacement. */
 export function lastResortSubsetsOf(rules: ServiceRules): LabelSubset[] {
   const subsets = new Map<string, LabelSubset>();
-  for (const { split } of [rules.fallback, ...rules.rules]) {
-    if (!split.backends.some((one) => one.service === rules.service && !one.status)) continue;
-    const { subset } = lastResortOf(rules, split).rest;
-    if (subset !== undefined && !split.failsWhenEmpty) subsets.set(JSON.stringify(subset), subset);
-  }
+  for (const { split } of [rules.fallback, ...rules.rules])
+    for (const backend of split.backends) {
+      const subset = lastResortOf(rules, split, backend)?.subset;
+      if (subset !== undefined) subsets.set(JSON.stringify(subset), subset);
+    }
   return [...subsets.values()];
 }
 
-function exclusionsOf(rules: ServiceRules, split: TrafficSplit): LabelSubset[] {
-  const selectedBy = (one: TrafficSplit): Labels[] =>
-    backendsAndFallbacks(one)
-      .filter(({ service, status }) => service === rules.service && status === undefined)
-      .map(({ routeLabels, subset }) => routeLabels ?? subset?.labels ?? {});
-  const ofRule = selectedBy(split);
-  // The top level releases a version only by selecting it, and never against the rule's own weight of 0.
-  const ofRoute = selectedBy(rules.fallback.split).filter((labels) => labelsText(labels) !== "");
-  const own = new Set(split.weightless.map(labelsText));
-  return rules.withheld
-    .map((labels) => ({
-      labels,
-      without: own.has(labelsText(labels)) ? ofRule : [...ofRule, ...ofRoute],
-    }))
-    .filter(({ labels, without }) => !without.some((wider) => includesLabels(labels, wider)));
+/** Returns the distinct labels by which the Route selects those backends that are in its own service, without a rollout's labels. */
+export function selectedLabels(rules: ServiceRules, backends: readonly Backend[]): Labels[] {
+  const all = backends
+    .filter((one) => isOwn(rules, one))
+    .map(({ routeLabels, subset }) => routeLabels ?? subset?.labels ?? {});
+  return [...new Map(all.map((labels) => [labelsText(labels), labels])).values()];
 }
 
-function excluding(
-  backend: Backend,
-  except: readonly LabelSubset[],
-  keepsDraining: boolean,
-): Backend {
-  const [first, ...more] = except;
-  if (first === undefined) return backend;
-  const subset = { labels: {}, without: [], ...backend.subset, except, keepsDraining };
-  if (backend.subset !== undefined) return { ...backend, subset };
-  const name = `all except ${labelsText(first.labels)}${more.length > 0 ? " and others" : ""}`;
-  return { ...backend, subset, name };
+function isOwn(rules: ServiceRules, { service, status }: Backend): boolean {
+  return service === rules.service && status === undefined;
+}
+
+function unionOf(selected: readonly Labels[], whole: Backend): Backend {
+  if (selected.some((labels) => includesLabels(whole.subset?.labels ?? {}, labels))) return whole;
+  const outside = { labels: {}, without: selected };
+  const subset = { labels: {}, without: [], except: [outside], keepsDraining: true };
+  // The name is a metric label, so it stays short.
+  const name = `${labelsText(selected[0] ?? {})}${selected.length > 1 ? " and others" : ""}`;
+  return { ...whole, subset, name };
 }

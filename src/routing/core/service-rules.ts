@@ -105,7 +105,7 @@ export interface ServiceRules {
   readonly ownHeaders: HeaderList | undefined;
   /** The rule for TCP connections, and for requests that match no other rule. */
   readonly fallback: CompiledRule;
-  /** The whole service as a backend. `lastResortOf` narrows it for a rule. */
+  /** The whole service as a backend. */
   readonly whole: Backend;
   /** The subsets of the service that have the weight 0 or receive mirrored requests anywhere in the Route. */
   readonly withheld: readonly Labels[];

@@ -231,11 +231,11 @@ describe("traffic shares", () => {
       { "version=v2": 50, "version=v3": 50 },
     ],
     [
-      "go to any instance when no subset has one",
+      "stay in the subsets when none has an instance",
       three,
       undefined,
       { versions: ["v4"] },
-      { all: 100 },
+      { "version=v1 and others": 100 },
     ],
     [
       "stay with whenEmpty: fail",
@@ -245,11 +245,11 @@ describe("traffic shares", () => {
       { "version=v1": 50, "version=v4": 50 },
     ],
     [
-      "of an empty rule go to the service's backends",
+      "of an empty rule stay in that rule",
       { backends: [v("v1")], rules: [{ backends: [v("v4")] }] },
       undefined,
       {},
-      { "version=v1": 100 },
+      { "version=v4": 100 },
     ],
     [
       "are divided by a rollout",

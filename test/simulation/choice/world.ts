@@ -78,13 +78,8 @@ export class ChoiceWorld {
     const instance = this.#instanceAt(address.value);
     const { id, role } = instance.place;
     instance.poolKey = key;
-    if (port !== MAIN_PORT || (role === "excluded") !== isCopy) {
-      // The manual names the service's other versions as the last resort once health checks have emptied a backend.
-      const isLastResort =
-        this.scenario.layout === "other-rule" &&
-        !this.instances.some(({ place, isHealthy }) => place.role === "primary" && isHealthy);
-      if (!isLastResort) this.forbid(`a ${isCopy ? "copy" : "request"} went to ${id}:${port}`);
-    }
+    if (port !== MAIN_PORT || (role === "excluded") !== isCopy)
+      this.forbid(`a ${isCopy ? "copy" : "request"} went to ${id}:${port}`);
     if (role === "backup" && this.timeline.nowMs < this.scenario.fromMs)
       this.forbid("a request went to the backup while all was well");
     return instance;

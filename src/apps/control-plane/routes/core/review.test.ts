@@ -60,7 +60,7 @@ test("a backend port that no instance has causes a warning", () => {
 test.each([
   ["v3", "fail", 1],
   ["v1", "fail", 0],
-  ["v3", undefined, 0],
+  ["v3", undefined, 1],
 ])(
   "a Route review warns about an empty backend that fails its requests (version %s, whenEmpty %s, warnings: %i)",
   (version, whenEmpty, count) => {
@@ -91,7 +91,7 @@ test("a Route review warns about a rewrite that uses a missing capture group, an
 test.each([
   [[{ service: "a" }], "its requests fail with 503"],
   [[{ service: "a" }, { service: "b" }], "goes to the rule's other backends"],
-  [[{ subset: { version: "v1" } }], "other instances take its share"],
+  [[{ subset: { version: "v1" } }], "its requests fail with 503"],
 ])(
   "a Route review explains what happens when the backends %j have no instances: %s",
   (backends, effect) => {

@@ -151,19 +151,18 @@ export function healthyEndpointCount({ subset }: Backend, endpoints: readonly En
   ).length;
 }
 
-function effectOfEmpty(backend: Backend, { split }: CompiledRule, rules: ServiceRules): string {
+function effectOfEmpty(backend: Backend, { split }: CompiledRule): string {
   if (backend.isFallback) return "it cannot serve as a fallback";
   if (split.fallbacks.length > 0)
     return split.failsWhenEmpty || split.backends.length === 1
       ? "its share goes to the fallbacks"
       : "its share goes to the rule's other backends, or else to the fallbacks";
   if (split.failsWhenEmpty) return "its share fails";
-  if (backend.service === rules.service)
-    return lastResortOf(rules, split).rest.subset === undefined
-      ? "other instances take its share, if there are any"
-      : "other instances take its share, except those that have the weight 0 or receive mirrored requests";
-  return split.backends.some((other) => other !== backend && other.status === undefined)
-    ? "its share goes to the rule's other backends, and fails if none of them is healthy"
+  if (split.backends.some((other) => other !== backend && other.status === undefined))
+    return "its share goes to the rule's other backends, and fails if none of them is healthy";
+  const isNarrowedByRollout = backend.isNewVersion || (backend.subset?.without.length ?? 0) > 0;
+  return isNarrowedByRollout
+    ? "the rollout's other versions take its share, if there are any"
     : "its requests fail with 503";
 }
 
@@ -176,7 +175,7 @@ export function emptyBackendWarnings(rules: ServiceRules, endpointsOf: Endpoints
     const mirrors = handling.mirror === undefined ? [] : [handling.mirror.backend];
     return [
       ...backends.flatMap((backend) =>
-        backend.status ? [] : { rule, backend, effect: effectOfEmpty(backend, rule, rules) },
+        backend.status ? [] : { rule, backend, effect: effectOfEmpty(backend, rule) },
       ),
       ...mirrors.map((backend) => ({ rule, backend, effect: "it gets no copies" })),
     ];
@@ -236,9 +235,8 @@ function hasSubstitute(
   const isUp = (one: Backend): boolean =>
     healthyEndpointCount(one, endpointsOf(one.service) ?? []) > 0;
   if (split.failsWhenEmpty) return split.fallbacks.some(isUp);
-  const { fallbacks, rest } = lastResortOf(rules, split);
-  const beyond = backend.service === rules.service ? [...fallbacks, rest] : [];
-  return [...backendsAndFallbacks(split), ...beyond].some(isUp);
+  const lastResort = lastResortOf(rules, split, backend);
+  return backendsAndFallbacks(split).some(isUp) || (lastResort !== undefined && isUp(lastResort));
 }
 
 /** Warns about rules that send all requests to services that do not exist, which suggests a typo. */
