@@ -133,7 +133,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     id: "last-endpoint-draining",
     severity: "warning",
     title: "All usable instances of a service are draining",
-    why: "The service has no other instance, so the drains cannot complete. Agents still use the draining instances, and clients of other registries find none.",
+    why: "The service has no other instance, so the drains cannot complete. Agents still use the draining instances unless they are in maintenance, and clients of other registries find none.",
     find: ofInstances((service, facts) => {
       const usable = service.instances.filter(isUsable);
       const isWrong = usable.length > 0 && usable.every(({ isDraining }) => isDraining);

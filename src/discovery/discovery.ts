@@ -62,6 +62,10 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers, Repli
   #isWithheld: (key: ServiceKey, registered: Endpoint) => boolean = () => false;
   readonly #weigh: Weigh = (key, registered) =>
     this.#isWithheld(key, registered) ? 0 : this.#weightOf(key, registered);
+  /** Adds or removes the mark of maintenance. `republish` the endpoints for which the result changes. */
+  markMaintenance: (key: ServiceKey, endpoint: Endpoint) => Endpoint = (_key, endpoint) => endpoint;
+  readonly #toPublished = (key: ServiceKey, registered: Endpoint): Endpoint =>
+    withWeight(this.markMaintenance(key, registered), this.#weigh(key, registered));
 
   constructor(clock: Clock, epoch: number, knowledgeOf: (phase: ReplicaPhase) => ReplicaKnowledge) {
     this.epoch = epoch;
@@ -299,7 +303,7 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers, Repli
     for (const service of this.#staged) {
       const { view } = service;
       const before = view.version;
-      service.commit(version, this.#weigh, this.attachedTo);
+      service.commit(version, this.#toPublished, this.attachedTo);
       this.#restarts.update(view, version);
       for (const follower of this.#followers) {
         if (follower.changed(view, before)) isFollowed = true;
@@ -363,12 +367,12 @@ class PublishedService {
   /** Publishes the staged changes as one version; the last of several changes to an id wins. */
   commit(
     version: number,
-    weigh: Weigh,
+    toPublished: (key: ServiceKey, registered: Endpoint) => Endpoint,
     attachedTo: (key: ServiceKey) => AttachedResources | undefined,
   ): void {
     for (const change of this.#changes) {
       if ("reason" in change) this.view.remove(change, version);
-      else this.view.upsert(withWeight(change, weigh(this.view.key, change)), version);
+      else this.view.upsert(toPublished(this.view.key, change), version);
     }
     this.#changes = [];
     const mayPublishRecord = this.#hasNewDefaults || this.view.serviceVersion === 0;

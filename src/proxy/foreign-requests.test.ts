@@ -27,3 +27,18 @@ test("a draining last instance serves other regions until a failover target can 
   setTarget("draining", 3);
   expect(admission.admit()).toBe(false);
 });
+
+test("a last instance in maintenance refuses other regions once they have had notice", () => {
+  const { plane, publish } = aFailoverAgent();
+  const clock = new FakeClock();
+  const requests = new ForeignRequests(plane.table, { clock, isOwn: () => true, report() {} });
+  const admission = requests.open("default/orders" as ServiceKey, "eu0") ?? expect.unreachable();
+  const draining = meshEndpoints("eu", 1, { state: "draining" });
+  publish(
+    "orders",
+    draining.map((one) => ({ ...one, isInMaintenance: true })),
+    { Export: { regions: [{ name: "us", callers: ["*"] }] } },
+  );
+  clock.advance(60_000);
+  expect(admission.admit()).toBe(false);
+});

@@ -6,7 +6,10 @@ import type { Clock } from "../shared/timing/clock.ts";
 import { type DrainSituation, drainSituation, ForeignDrain } from "./core/foreign-drain.ts";
 import type { ServiceEntry, ServiceTable } from "./upstream/service-table.ts";
 
-/** A removed instance may be stopped at any time, and its drain may have been merged into the update that removed it. */
+/**
+ * An instance that is removed or in maintenance is no last resort, and may be stopped at any time. Its drain may have been
+ * merged into the update that removed it.
+ */
 const REMOVED: DrainSituation = { isLast: false, canBeSafe: true };
 
 interface Target {
@@ -145,10 +148,11 @@ export class ForeignAdmission {
     this.#isListed = listed !== undefined && (isSame || isOwn(listed));
     if (this.#isListed) {
       this.endpoint = listed;
-      const situation =
+      const ofDrain =
         listed?.state === "draining"
           ? drainSituation(set.endpoints(), replacementsOf(listed, targets))
           : undefined;
+      const situation = listed?.isInMaintenance ? REMOVED : ofDrain;
       const isExported = resources?.some(({ kind }) => kind === "Export") === true;
       this.#drain.observe(situation && { ...situation, isExported }, clock.nowMs());
       if (former !== undefined && !isSame && this.#holdsDrain) report(this.#entry.key, former);

@@ -152,7 +152,7 @@ const (
 	// endpoint.
 	EndpointState_ENDPOINT_STATE_SUSPECT EndpointState = 3
 	// The endpoint is finishing its in-flight requests. Agents select a draining endpoint only if no other endpoint is
-	// available.
+	// available, and never if it is in maintenance.
 	EndpointState_ENDPOINT_STATE_DRAINING EndpointState = 4
 )
 
@@ -1000,8 +1000,11 @@ type Endpoint struct {
 	// Orders what one process has registered and reported, across all replicas. Compare two versions number by number,
 	// starting with the first. An empty list means unknown.
 	ContentVersion []uint64 `protobuf:"varint,13,rep,packed,name=content_version,json=contentVersion,proto3" json:"content_version,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Whether a draining endpoint is in maintenance. Agents never select it, even if no other endpoint is available.
+	// `hash` covers this field too.
+	InMaintenance bool `protobuf:"varint,14,opt,name=in_maintenance,json=inMaintenance,proto3" json:"in_maintenance,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Endpoint) Reset() {
@@ -1125,6 +1128,13 @@ func (x *Endpoint) GetContentVersion() []uint64 {
 	return nil
 }
 
+func (x *Endpoint) GetInMaintenance() bool {
+	if x != nil {
+		return x.InMaintenance
+	}
+	return false
+}
+
 // A replica of the control plane.
 type ReplicaAddress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1240,7 +1250,7 @@ const file_weir_v1_types_proto_rawDesc = "" +
 	"\x0fServiceResource\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04spec\x18\x02 \x01(\tR\x04spec\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"\xb4\x04\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\"\xdb\x04\n" +
 	"\bEndpoint\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12'\n" +
 	"\x0fregistration_id\x18\x02 \x01(\tR\x0eregistrationId\x12*\n" +
@@ -1255,7 +1265,8 @@ const file_weir_v1_types_proto_rawDesc = "" +
 	" \x01(\x06R\x04hash\x12+\n" +
 	"\x11operator_revision\x18\v \x01(\x04R\x10operatorRevision\x12)\n" +
 	"\x10first_registered\x18\f \x01(\x04R\x0ffirstRegistered\x12'\n" +
-	"\x0fcontent_version\x18\r \x03(\x04R\x0econtentVersion\x1a;\n" +
+	"\x0fcontent_version\x18\r \x03(\x04R\x0econtentVersion\x12%\n" +
+	"\x0ein_maintenance\x18\x0e \x01(\bR\rinMaintenance\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"I\n" +

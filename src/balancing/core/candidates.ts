@@ -1,11 +1,17 @@
 import type { Endpoint } from "../../shared/core/endpoint.ts";
-import { EJECTED_PENALTY, endpointRank, ORDINARY_RANK, UNUSABLE_RANK } from "./endpoint-class.ts";
+import {
+  EJECTED_PENALTY,
+  endpointRank,
+  ORDINARY_RANK,
+  type RankedEndpoint,
+  UNUSABLE_RANK,
+} from "./endpoint-class.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import { priorityShares } from "./priority-shares.ts";
 
 /** What the selection knows about an endpoint. */
 interface Candidate extends Pick<EndpointLoad, "health"> {
-  readonly endpoint: Pick<Endpoint, "priority" | "weight" | "state">;
+  readonly endpoint: RankedEndpoint & Pick<Endpoint, "priority">;
 }
 
 /** Endpoints of one priority that get requests. */

@@ -16,10 +16,12 @@ export const DRAINING_RANK: EndpointRank = 4;
 /** Added to the rank of an endpoint that this agent has ejected. Trying such an endpoint is better than failing. */
 export const EJECTED_PENALTY = 2;
 
-/** The rank of unhealthy endpoints, which never receive requests. */
+/** The rank of unhealthy endpoints and those in maintenance, which never receive requests. */
 export const UNUSABLE_RANK: EndpointRank = 8;
 
-export function endpointRank({ state, weight }: Pick<Endpoint, "state" | "weight">): EndpointRank {
-  if (state === "unhealthy") return UNUSABLE_RANK;
+export type RankedEndpoint = Pick<Endpoint, "state" | "weight" | "isInMaintenance">;
+
+export function endpointRank({ state, weight, isInMaintenance }: RankedEndpoint): EndpointRank {
+  if (state === "unhealthy" || isInMaintenance) return UNUSABLE_RANK;
   return (weight > 0 ? 0 : WEIGHTLESS) + (state === "draining" ? DRAINING_RANK : 0);
 }

@@ -89,6 +89,8 @@ export class EndpointLoad {
 
   constructor(endpoint: Endpoint) {
     this.endpoint = endpoint;
+    // The maintenance may have been reported as safe before this caller knew the endpoint.
+    if (endpoint.isInMaintenance) this.sessionDrain = { isOver: true };
     this.speed = this.reliability = this.likelySpeed = this.successRate = this.reportedCost = 1;
     this.owedTurns = this.reportedAtMs = 0;
   }

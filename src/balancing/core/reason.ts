@@ -57,7 +57,8 @@ export function whyNotCandidate(
   candidate: EndpointLoad | undefined,
   nowMs: number,
 ): AvoidanceReason {
-  const { state, priority } = load.endpoint;
+  const { state, priority, isInMaintenance } = load.endpoint;
+  if (isInMaintenance) return { by: "draining", why: "it is in maintenance" };
   if (state === "unhealthy") {
     return { by: "unhealthy", why: "its health probe fails, or it reported itself unhealthy" };
   }

@@ -1,5 +1,6 @@
 /** Server-side endpoint selection for clients in simple mode. */
 import { isUsable, selectLevels } from "../../balancing/core/candidates.ts";
+import type { RankedEndpoint } from "../../balancing/core/endpoint-class.ts";
 import { type EndpointHealth, SERVING } from "../../balancing/core/endpoint-health.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { withWeight } from "./weighted-endpoint.ts";
@@ -19,13 +20,13 @@ export interface EndpointList {
 
 /** An endpoint with a copy of what the selection reads. Reading that from a registry's endpoint takes ten times as long. */
 export function listEntryOf(listed: Endpoint): ListEntry {
-  const { priority, weight, state } = listed;
-  return { listed, endpoint: { priority, weight, state }, health: SERVING };
+  const { priority, weight, state, isInMaintenance } = listed;
+  return { listed, endpoint: { priority, weight, state, isInMaintenance }, health: SERVING };
 }
 
 export interface ListEntry {
   readonly listed: Endpoint;
-  readonly endpoint: Pick<Endpoint, "priority" | "weight" | "state">;
+  readonly endpoint: RankedEndpoint & Pick<Endpoint, "priority">;
   readonly health: EndpointHealth;
 }
 

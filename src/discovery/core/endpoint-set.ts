@@ -11,7 +11,7 @@ import type { Endpoint, EndpointRemoval } from "../../shared/core/endpoint.ts";
 import { type InstanceId, type RegistrationId, serviceKey } from "../../shared/core/names.ts";
 import { splitImportKey } from "../../shared/core/regions.ts";
 import type { EndpointChange, EndpointUpdateResult } from "./apply-result.ts";
-import { isOlderContent, isOlderProcess, withoutOlderState } from "./older-state.ts";
+import { isFurtherOut, isOlderContent, isOlderProcess, withoutOlderState } from "./older-state.ts";
 import { RetiredRegistrations, UNKNOWN_LAST_VERSION } from "./retired-registrations.ts";
 import { storedBytesOf } from "./stored-bytes.ts";
 import type { EndpointsUpdate, RejectedEndpoint, ResumeToken } from "./update.ts";
@@ -244,8 +244,7 @@ export class EndpointSet {
     this.#noteChange({ id: endpoint.id, former: former?.content, current: content }, effects);
     if (isOlderProcess(former?.content, endpoint)) this.#retire(former?.content);
     effects.changed = true;
-    const wasDraining = former?.content?.state === "draining";
-    effects.urgent ||= content === undefined || (content.state === "draining" && !wasDraining);
+    effects.urgent ||= content === undefined || isFurtherOut(content, former?.content);
   }
 
   #noteIfRefused(listed: Endpoint, content: Endpoint | undefined): void {
@@ -286,7 +285,8 @@ export class EndpointSet {
       effects.rejected.push({ id: endpoint.id, reason });
       // A drain applies even when the rest of the content is unusable.
       const drains = isSameProcess && endpoint.state === "draining";
-      return drains && former !== undefined ? { ...former, state: "draining" } : former;
+      if (!drains || former === undefined) return former;
+      return { ...former, state: "draining", isInMaintenance: endpoint.isInMaintenance };
     }
     switch (this.#retired.judge(endpoint)) {
       case "gone":

@@ -11,7 +11,9 @@ import {
   endpointSetOf,
   TEST_EPOCH,
 } from "../../../test/support/client/endpoint-updates.ts";
+import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { EndpointSet } from "./endpoint-set.ts";
+import { withMaintenance } from "./weighted-endpoint.ts";
 
 const a = (version: number, more: EndpointOverrides = {}) => ({
   ...anEndpoint("a", more),
@@ -175,4 +177,17 @@ test("an agent reports `held` for a drain that a lagging replica lacks, until it
 
   const settled = set.apply({ ...EMPTY_SNAPSHOT, kind: "resumed", version: 9 }, TEST_EPOCH + 1);
   expect(settled.held).toBe(false);
+});
+
+test("a lagging replica can start a maintenance, but ends one only with a later undrain", () => {
+  const drained = a(2, { state: "draining", revision: 1 });
+  const set = endpointSetOf(drained);
+  const offer = (endpoint: Endpoint) => {
+    const { urgent } = set.apply(aSnapshot([endpoint], LAGGING), TEST_EPOCH);
+    return [set.endpoints()[0]?.isInMaintenance === true, urgent];
+  };
+  const marked = withMaintenance(a(1, { state: "draining", revision: 1 }), true);
+  expect(offer(marked)).toEqual([true, true]);
+  expect(offer(drained)).toEqual([true, false]);
+  expect(offer(a(3, { revision: 2 }))).toEqual([false, false]);
 });

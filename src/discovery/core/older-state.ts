@@ -22,20 +22,31 @@ export function withoutOlderState(
 
 /** Compares two states of one process. @returns the state to keep; `undefined` if `offered` is not older */
 function keptAgainst(offered: Endpoint, known: Endpoint): Endpoint | undefined {
-  const { state, operatorRevision } = offered;
-  const startsDrain = state === "draining" && known.state !== "draining";
+  const { state, operatorRevision, isInMaintenance } = offered;
+  // The replica may lack the record of the maintenance, whereas an undrain has a higher revision.
+  const isUndrained = state !== "draining" && operatorRevision > known.operatorRevision;
+  if (known.isInMaintenance && !isInMaintenance && !isUndrained) return known;
+  const startsDrain = isFurtherOut(offered, known);
   if (startsDrain && operatorRevision < known.operatorRevision) return known;
   if (isOlderContent(offered.contentVersion, known.contentVersion))
-    return startsDrain ? combined(known, { state, operatorRevision }) : known;
+    return startsDrain
+      ? combined(known, { state, operatorRevision, ...(isInMaintenance && { isInMaintenance }) })
+      : known;
   // Keep `unhealthy`: a replica that adopts a silent instance raises its version without knowing its health.
   const isSameGeneration = offered.contentVersion?.[0] === (known.contentVersion?.[0] ?? -1);
   return isSameGeneration && state === "suspect" && known.state === "unhealthy" ? known : undefined;
 }
 
+/** Whether an endpoint has begun to drain, or has entered maintenance, since its `former` state. */
+export function isFurtherOut(endpoint: Endpoint, former: Endpoint | undefined): boolean {
+  if (endpoint.state !== "draining") return false;
+  return former?.state !== "draining" || (!former.isInMaintenance && !!endpoint.isInMaintenance);
+}
+
 /** Overrides fields of an endpoint and derives a new hash, because equal hashes must mean equal content. */
 function combined(
   base: Endpoint,
-  part: Partial<Pick<Endpoint, "state" | "operatorRevision" | "weight">>,
+  part: Partial<Pick<Endpoint, "state" | "operatorRevision" | "weight" | "isInMaintenance">>,
 ): Endpoint {
   return { ...base, ...part, hash: hash64(`${base.hash} with ${part.state} ${part.weight}`) };
 }

@@ -7,6 +7,7 @@ import type { InstanceId, RegistrationId, ServiceKey } from "../../shared/core/n
 import type { DeliveredResource, ResourcesRevision } from "../../shared/core/resource.ts";
 import { restartHoldMsOf } from "../../shared/core/restart-hold.ts";
 import { DigestHistory } from "./digest-history.ts";
+import { isFurtherOut } from "./older-state.ts";
 import type { EndpointsUpdate, ServiceUpdate } from "./update.ts";
 
 /** The minimum number of changes, including removals, that a service keeps. An agent further behind gets a snapshot. */
@@ -339,11 +340,11 @@ export class ServiceView {
       return;
     }
     const isKnown =
-      former?.state === "draining" &&
-      former.registrationId === registrationId &&
+      !isFurtherOut(endpoint, former) &&
+      former?.registrationId === registrationId &&
       former.operatorRevision === operatorRevision;
     // A higher revision means a new drain: the instance served requests in between, although this replica missed the
-    // undrain.
+    // undrain. Maintenance also counts as a new drain, because the instance was a last resort until then.
     if (!isKnown) this.#drains.set(id, version);
     if (former?.state !== "draining") this.#unlisted.set(id, version);
   }

@@ -5,6 +5,10 @@ interface Reweighted extends Endpoint {
   readonly registered: Endpoint;
 }
 
+interface Marked extends Endpoint {
+  readonly unmarked: Endpoint;
+}
+
 export function withRegisteredWeight(endpoint: Endpoint): Endpoint {
   return (endpoint as Partial<Reweighted>).registered ?? endpoint;
 }
@@ -17,24 +21,41 @@ export function withWeight(
 ): Endpoint {
   const moved = priority === registered.priority ? "" : ` at ${priority}`;
   if (weight === registered.weight && moved === "") return registered;
-  const { id, registrationId, address, ports, locality, state, metadata } = registered;
-  const { operatorRevision, firstRegistered = 0 } = registered;
   const endpoint: Reweighted = {
-    id,
-    registrationId,
-    address,
-    ports,
+    ...fieldsOf(registered),
     priority,
-    locality,
-    state,
-    metadata,
-    operatorRevision,
-    firstRegistered,
     weight,
     registered,
-    native: registered.native,
-    contentVersion: registered.contentVersion,
     hash: hash64(`${registered.hash} ${weight}${moved}`),
   };
   return endpoint;
+}
+
+/** Sets or removes the mark of maintenance. Like `withWeight`, it derives a deterministic hash. */
+export function withMaintenance(endpoint: Endpoint, isInMaintenance: boolean): Endpoint {
+  const unmarked = (endpoint as Partial<Marked>).unmarked ?? endpoint;
+  if (!isInMaintenance) return unmarked;
+  const hash = hash64(`${unmarked.hash} in maintenance`);
+  const marked: Marked = { ...fieldsOf(unmarked), isInMaintenance, unmarked, hash };
+  return marked;
+}
+
+/** A spread would omit the fields of a registry's endpoint, which are getters. */
+function fieldsOf(one: Endpoint): Omit<Endpoint, "hash"> {
+  return {
+    id: one.id,
+    registrationId: one.registrationId,
+    address: one.address,
+    ports: one.ports,
+    weight: one.weight,
+    priority: one.priority,
+    locality: one.locality,
+    state: one.state,
+    metadata: one.metadata,
+    operatorRevision: one.operatorRevision,
+    firstRegistered: one.firstRegistered ?? 0,
+    native: one.native,
+    contentVersion: one.contentVersion,
+    ...(one.isInMaintenance && { isInMaintenance: true }),
+  };
 }

@@ -56,6 +56,12 @@ test("a draining endpoint keeps its sticky sessions until the session drain time
   expect(idle).toEqual(["a"]);
 });
 
+test("a caller that first sees an endpoint in maintenance sends it no sessions", () => {
+  service.update([{ ...endpointNamed("a", { state: "draining" }), isInMaintenance: true }, b]);
+  drains.follow(service);
+  expect([...service.loads].map((load) => service.takesSessions(load))).toEqual([false, true]);
+});
+
 test("a draining endpoint is idle only when its last request ends, even after the session drain time", () => {
   const load = setState("draining");
   service.begin(load, 0);

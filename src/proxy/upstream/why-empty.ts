@@ -40,9 +40,10 @@ function explainLocalEndpoints(service: Service): string {
   const { place } = service.settings;
   if (place && [...service.loads].some((load) => isForOtherNode(load, place)))
     return `${key} has internalTrafficPolicy: Local, and no ready pod on the node ${place.node}; start one there`;
-  const counts = new Map<EndpointState, number>();
+  const counts = new Map<EndpointState | "in maintenance", number>();
   for (const { endpoint } of service.loads) {
-    counts.set(endpoint.state, (counts.get(endpoint.state) ?? 0) + 1);
+    const state = endpoint.isInMaintenance ? "in maintenance" : endpoint.state;
+    counts.set(state, (counts.get(state) ?? 0) + 1);
   }
   if (counts.size === 0) {
     if (service.externalAccess)
@@ -50,7 +51,10 @@ function explainLocalEndpoints(service: Service): string {
     return `${key} has no endpoints: ${service.transport.whyAbsent ?? "no instance is registered; start one, or check the name"}`;
   }
   const states = [...counts].map(([state, count]) => `${count} ${state}`).join(", ");
-  return `no endpoint of ${key} can take requests (${states}): check why its instances fail their probes`;
+  const advice = counts.has("in maintenance")
+    ? "start another instance, or end the maintenance"
+    : "check why its instances fail their probes";
+  return `no endpoint of ${key} can take requests (${states}): ${advice}`;
 }
 
 /** Like `explainNoEndpoints`, but also considers the port or subset that a rule selected. */

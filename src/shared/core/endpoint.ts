@@ -24,6 +24,8 @@ export interface Endpoint {
   readonly priority: number;
   readonly locality: Locality;
   readonly state: EndpointState;
+  /** Marks a draining endpoint that is not even a last resort. */
+  readonly isInMaintenance?: boolean | undefined;
   readonly metadata: Metadata;
   /** The server's 64-bit hash of the fields above. */
   readonly hash: bigint;

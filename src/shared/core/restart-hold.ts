@@ -13,8 +13,9 @@ export const DEFAULT_RESTART_HOLD_MS = 30_000;
 export const MAX_RESTART_HOLD_MS = 300_000;
 
 /** Returns how long callers may wait for the endpoint's replacement; 0 if the endpoint announces none. */
-export function restartHoldMsOf({ state, metadata }: Endpoint): number {
-  if (state !== "draining") return 0;
+export function restartHoldMsOf({ state, isInMaintenance, metadata }: Endpoint): number {
+  // The replacement of an instance in maintenance is in maintenance too.
+  if (state !== "draining" || isInMaintenance) return 0;
   const holdMs = Number.parseFloat(metadata.get(RESTART_HOLD_LABEL) ?? "");
   return holdMs > 0 ? Math.min(holdMs, MAX_RESTART_HOLD_MS) : 0;
 }

@@ -63,6 +63,7 @@ export function endpointToWire(endpoint: Endpoint): EndpointMessage {
     operatorRevision: BigInt(endpoint.operatorRevision),
     firstRegistered: BigInt(endpoint.firstRegistered ?? 0),
     contentVersion: versionToWire(endpoint.contentVersion),
+    inMaintenance: endpoint.isInMaintenance === true,
   };
 }
 
@@ -87,6 +88,7 @@ export function endpointFromWire(message: EndpointMessage): Endpoint {
     operatorRevision: safeIntegerFromWire(message.operatorRevision, "operator_revision"),
     firstRegistered: safeIntegerFromWire(message.firstRegistered, "first_registered"),
     ...versionFromWire(message.contentVersion),
+    ...(message.inMaintenance && { isInMaintenance: true }),
   };
 }
 

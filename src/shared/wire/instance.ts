@@ -69,6 +69,7 @@ export function withSharedParts(one: Endpoint): Endpoint {
     ports: sharedPorts(one.ports),
     locality: sharedLocality(one.locality),
     metadata: sharedMetadata(one.metadata),
+    ...(one.isInMaintenance && { isInMaintenance: true }),
   };
 }
 

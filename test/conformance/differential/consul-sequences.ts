@@ -22,7 +22,7 @@ export async function sequenceProbes({ read, prepare }: ConsulComparer): Promise
         health: await Promise.all(
           NAMES.flatMap((name) =>
             ["", "?passing"].map((query) =>
-              side.get(`health/service/${name}${query}`, "ServiceTags"),
+              side.get(`health/service/${name}${query}`, "ServiceTags").then(withoutMaintenance),
             ),
           ),
         ),
@@ -30,6 +30,13 @@ export async function sequenceProbes({ read, prepare }: ConsulComparer): Promise
     }
     await prepare((side) => side.clear());
   }
+}
+
+/** Weir omits instances in maintenance from the lists of addresses, which is a documented difference. */
+function withoutMaintenance({ status, body }: { status: number; body: unknown }): object {
+  const entries: unknown[] = Array.isArray(body) ? body : [];
+  const isListed = (one: unknown): boolean => !JSON.stringify(one).includes("_service_maintenance");
+  return { status, body: entries.filter(isListed) };
 }
 
 function changes(random: () => number): () => readonly [string, object?] {

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { PAUSE_LABEL } from "../../../src/shared/core/restart-hold.ts";
+import { msToDuration } from "../../../src/shared/wire/duration.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
   type CalledService,
@@ -19,6 +20,10 @@ const WITH_BACKUP: ServiceLayout = { second: { priority: 1 } };
 const WITH_FALLBACK = withSecondBackend({ fallback: true });
 const WITHOUT_EJECTION = { ...WITH_BACKUP, resources: { Policy: { ejection: false } } };
 const WITH_WEIGHT_ZERO = withSecondBackend({ weight: 0 });
+const ONLY_FIRST: ServiceLayout = {
+  resources: { Route: { backends: [{ subset: { version: "first" } }] } },
+  mirrorSubset: { version: "first" },
+};
 
 const RESERVES = [
   ["backup", WITH_BACKUP],
@@ -98,6 +103,38 @@ test.each([...RESERVES, ["backup, even with `ejection: false`", WITHOUT_EJECTION
       await untilAllReach("first", service);
     }),
 );
+
+test("a drained instance is a last resort, but not while it is in maintenance", () =>
+  forEveryCaller({ second: { health: "unhealthy" } }, async (service) => {
+    const { api, caller } = service;
+    const instance = { namespace: "default", service: caller.name, instanceId: "first" };
+    const target = { ...instance, machine: "" };
+    const lease = { ...instance, registrationId: "" };
+    const isConfirmed = { pending: [{ reason: "last-endpoint" }] };
+    await waitUntil(async () =>
+      expect(await api.registry.drain({ lease, deadlineMs: 0 })).toMatchObject(isConfirmed),
+    );
+    // A draining instance gets no mirrored copies.
+    if (caller.name !== "mirror") expect(await volley(service)).toEqual(["first"]);
+    const deadline = msToDuration(1);
+    const request = { target, reason: "", addresses: [], allowEmpty: false, deadline };
+    await waitUntil(async () =>
+      expect((await api.maintenance.startMaintenance(request)).drain).toMatchObject(isConfirmed),
+    );
+    const { length } = service.served;
+    expect(await service.callBriefly()).toBe("failed");
+    expect(service.served).toHaveLength(length);
+    await api.maintenance.endMaintenance({ target });
+    await untilAllReach("first", service);
+  }));
+
+test("a rule whose subset is down reaches no other instance", () =>
+  forEveryCaller({ ...ONLY_FIRST, first: { health: "unhealthy" } }, async (service) => {
+    expect(await service.callBriefly()).toBe("failed");
+    expect(service.served).toEqual([]);
+    await service.registerFirst({ health: "healthy" });
+    await untilAllReach("first", service);
+  }));
 
 test("an instance that lacks the port is skipped", () =>
   forEveryCaller({ first: { portName: "metrics" } }, async (service) => {

@@ -48,11 +48,14 @@ export interface ServiceLayout {
 
 export interface CalledService {
   readonly caller: Caller;
+  readonly api: ControlPlaneApi;
   readonly first: FaultableInstance;
   /** The instance's name for each request that the service has served. */
   readonly served: readonly string[];
   /** Resolves with the name of the instance that served the call, or with `failed`. */
   call(): Promise<string>;
+  /** Like `call`, for a call that must fail. Some callers wait for an endpoint until their timeout. */
+  callBriefly(): Promise<string>;
   registerFirst(registration: InstanceRegistration): Promise<void>;
 }
 
@@ -82,12 +85,15 @@ export async function startCalledServices(layout: ServiceLayout): Promise<Called
       protocol: caller.protocol,
       served,
     });
+    const call = async (timeoutMs: number): Promise<string> =>
+      (await send(timeoutMs, { method: "GET", path: "/shop.Shop/Read" })) ?? "failed";
     return {
       caller,
+      api,
       first,
       served,
-      call: async () =>
-        (await send(PATIENCE_MS, { method: "GET", path: "/shop.Shop/Read" })) ?? "failed",
+      call: () => call(PATIENCE_MS),
+      callBriefly: () => call(1_000).catch(() => "failed"),
       registerFirst: (registration) => register(api, first, registration),
     };
   });

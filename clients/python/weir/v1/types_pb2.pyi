@@ -175,7 +175,7 @@ class ServiceResource(_message.Message):
     def __init__(self, kind: _Optional[str] = ..., spec: _Optional[str] = ..., revision: _Optional[int] = ...) -> None: ...
 
 class Endpoint(_message.Message):
-    __slots__ = ("id", "registration_id", "address", "ports", "weight", "priority", "locality", "state", "metadata", "hash", "operator_revision", "first_registered", "content_version")
+    __slots__ = ("id", "registration_id", "address", "ports", "weight", "priority", "locality", "state", "metadata", "hash", "operator_revision", "first_registered", "content_version", "in_maintenance")
     class MetadataEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -196,6 +196,7 @@ class Endpoint(_message.Message):
     OPERATOR_REVISION_FIELD_NUMBER: _ClassVar[int]
     FIRST_REGISTERED_FIELD_NUMBER: _ClassVar[int]
     CONTENT_VERSION_FIELD_NUMBER: _ClassVar[int]
+    IN_MAINTENANCE_FIELD_NUMBER: _ClassVar[int]
     id: str
     registration_id: str
     address: Address
@@ -209,7 +210,8 @@ class Endpoint(_message.Message):
     operator_revision: int
     first_registered: int
     content_version: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, id: _Optional[str] = ..., registration_id: _Optional[str] = ..., address: _Optional[_Union[Address, _Mapping]] = ..., ports: _Optional[_Iterable[_Union[Port, _Mapping]]] = ..., weight: _Optional[int] = ..., priority: _Optional[int] = ..., locality: _Optional[_Union[Locality, _Mapping]] = ..., state: _Optional[_Union[EndpointState, str]] = ..., metadata: _Optional[_Mapping[str, str]] = ..., hash: _Optional[int] = ..., operator_revision: _Optional[int] = ..., first_registered: _Optional[int] = ..., content_version: _Optional[_Iterable[int]] = ...) -> None: ...
+    in_maintenance: bool
+    def __init__(self, id: _Optional[str] = ..., registration_id: _Optional[str] = ..., address: _Optional[_Union[Address, _Mapping]] = ..., ports: _Optional[_Iterable[_Union[Port, _Mapping]]] = ..., weight: _Optional[int] = ..., priority: _Optional[int] = ..., locality: _Optional[_Union[Locality, _Mapping]] = ..., state: _Optional[_Union[EndpointState, str]] = ..., metadata: _Optional[_Mapping[str, str]] = ..., hash: _Optional[int] = ..., operator_revision: _Optional[int] = ..., first_registered: _Optional[int] = ..., content_version: _Optional[_Iterable[int]] = ..., in_maintenance: bool = ...) -> None: ...
 
 class ReplicaAddress(_message.Message):
     __slots__ = ("replica_id", "address")

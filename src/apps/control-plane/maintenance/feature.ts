@@ -1,4 +1,3 @@
-import type { Discovery } from "../../../discovery/discovery.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import type { Guard } from "../rights/guard.ts";
@@ -9,26 +8,22 @@ import { MaintenanceRecords, type MaintenanceRecordsOptions } from "./maintenanc
 
 const SWEEP_MS = 10_000;
 
-type Dependencies = Pick<MaintenanceRecordsOptions, "registry" | "resources" | "delivery"> & {
-  readonly discovery: Discovery;
+type Dependencies = Pick<
+  MaintenanceRecordsOptions,
+  "registry" | "resources" | "delivery" | "discovery"
+> & {
   readonly sharedClock: Clock;
 };
 
 export const maintenance = {
   kinds: [MAINTENANCE],
-  assemble({
-    registry,
-    resources,
-    delivery,
-    discovery: { knowledge },
-    sharedClock: clock,
-  }: Dependencies) {
+  assemble({ registry, resources, delivery, discovery, sharedClock: clock }: Dependencies) {
     return {
       maintenanceRecords: new MaintenanceRecords({
         registry,
         resources,
         delivery,
-        knowledge,
+        discovery,
         clock,
       }),
     };

@@ -265,7 +265,10 @@ export class MaintenanceAccess implements MaintenanceService {
     });
   }
 
-  /** Also waits for all replicas to have the record, because any of them may accept the next registration. */
+  /**
+   * Waits first for all replicas to have the record. Any of them may accept the next registration, and one without the record
+   * would confirm an earlier drain, in which the instance is still a last resort.
+   */
   async #wait(
     { name }: MaintenanceRecord,
     revision: number,
@@ -275,25 +278,27 @@ export class MaintenanceAccess implements MaintenanceService {
   ): Promise<DrainResult> {
     const { drains, deliveries } = this.#parts;
     const resource = { key: resourceKey(MAINTENANCE.name, name), revision };
-    const results = await Promise.all([
-      deliveries.until({ service: name, resource }, deadlineMs, signal),
-      ...instances.map(async (one) => {
+    const delivered = await deliveries.until({ service: name, resource }, deadlineMs, signal);
+    const leftMs = Math.max(0, deadlineMs - delivered.waitedMs);
+    const drained = await Promise.all(
+      instances.map(async (one) => {
         const result = await drains.until(
           {
             ...leaseOf(one),
             registrationId: one.instance.registrationId,
             operatorRevision: one.operatorRevision,
           },
-          deadlineMs,
+          leftMs,
           signal,
         );
         const pending = result.pending.map((agent) => ({
           ...agent,
           detail: `${instanceNameOf(one)}: ${agent.detail}`,
         }));
-        return { ...result, pending };
+        return { ...result, pending, waitedMs: delivered.waitedMs + result.waitedMs };
       }),
-    ]);
+    );
+    const results = [delivered, ...drained];
     const all = results.flatMap(({ pending }) => pending);
     const isSafe = results.every(({ outcome }) => outcome === "safe");
     return {

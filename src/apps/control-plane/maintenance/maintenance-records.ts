@@ -1,11 +1,14 @@
 import type { MaintenanceTarget } from "../../../api/maintenance-service.ts";
-import type { ReplicaKnowledge } from "../../../discovery/core/replica-knowledge.ts";
+import { withMaintenance } from "../../../discovery/core/weighted-endpoint.ts";
+import type { Discovery } from "../../../discovery/discovery.ts";
 import type { InstanceRecord } from "../../../registry/core/record.ts";
 import type { RegistryObserver } from "../../../registry/core/registry-listener.ts";
 import type { JournaledRegistry } from "../../../registry/journaled-registry.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { InstanceId, ServiceKey } from "../../../shared/core/names.ts";
 import { resourceKey, splitResourceKey } from "../../../shared/core/resource.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
+import { decodeConsulNative } from "../compat/consul/registration.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
 import type { Resources } from "../resources/resources.ts";
 import { Coverage, type CoveredInstance, type MaintenanceRecord } from "./coverage.ts";
@@ -18,13 +21,13 @@ export interface MaintenanceRecordsOptions {
   readonly registry: JournaledRegistry;
   readonly resources: Resources;
   readonly delivery: ResourceDelivery;
-  readonly knowledge: ReplicaKnowledge;
+  readonly discovery: Discovery;
   /** A clock with the cluster's agreed wall time. */
   readonly clock: Clock;
 }
 
 /**
- * Keeps the instances that maintenance covers draining, so that agents and older protocols need to know only drains. Every
+ * Keeps the instances that maintenance covers draining, and marks their endpoints, so that they are no last resort. Every
  * replica does so for every instance. Each decision names the revision of the records behind it, and a replica that has older
  * records leaves the decision alone.
  */
@@ -41,7 +44,7 @@ export class MaintenanceRecords implements RegistryObserver {
 
   constructor(options: MaintenanceRecordsOptions) {
     this.#options = options;
-    const { registry, resources, delivery } = options;
+    const { registry, resources, delivery, discovery } = options;
     const { history } = resources.store;
     this.#revision = history
       .latest()
@@ -63,6 +66,11 @@ export class MaintenanceRecords implements RegistryObserver {
     });
     registry.records.maintenanceOf = (service, instance) =>
       this.covering(service, instance).length > 0 ? this.#revision : undefined;
+    discovery.markMaintenance = (service, endpoint) =>
+      withMaintenance(
+        endpoint,
+        endpoint.state === "draining" && this.#isInMaintenance(service, endpoint),
+      );
     registry.observe(this);
   }
 
@@ -83,8 +91,18 @@ export class MaintenanceRecords implements RegistryObserver {
   review(): void {
     if (!this.#isReviewDue) return;
     this.#isReviewDue = false;
-    for (const record of this.#instances()) this.upserted(record);
+    const { discovery } = this.#options;
+    for (const record of this.#instances()) {
+      this.upserted(record);
+      if (!record.isDraining) continue;
+      // An instance that was drained before has no change in the registry.
+      const { service, id, endpoint } = record;
+      const isMarked = discovery.find(service.key)?.get(id)?.isInMaintenance === true;
+      if (isMarked !== this.#isInMaintenance(service.key, endpoint))
+        discovery.republish(service.key, endpoint);
+    }
     this.publish();
+    discovery.commit();
   }
 
   all(): MaintenanceRecord[] {
@@ -142,11 +160,12 @@ export class MaintenanceRecords implements RegistryObserver {
 
   /** Deletes the overrides that have ended, and repeats a review that was incomplete. Call periodically. */
   sweep(): void {
-    const { knowledge, clock } = this.#options;
+    const { discovery, clock } = this.#options;
     this.review();
     for (const record of this.#records.values()) {
       if (record.spec.override === undefined) continue;
-      const isAbsent = knowledge.canDenyExistence && this.#instanceOf(record) === undefined;
+      const isAbsent =
+        discovery.knowledge.canDenyExistence && this.#instanceOf(record) === undefined;
       const sinceMs = (isAbsent ? this.#absentSinceMs.get(record) : undefined) ?? clock.nowMs();
       this.#absentSinceMs.set(record, sinceMs);
       if (!this.#hasEnded(record) && clock.nowMs() - sinceMs < UNUSED_OVERRIDE_MS) continue;
@@ -155,6 +174,15 @@ export class MaintenanceRecords implements RegistryObserver {
       // The next sweep repeats a failed deletion.
       this.change(record.name, "weir server", edit).catch(() => undefined);
     }
+  }
+
+  #isInMaintenance(service: ServiceKey, draining: Endpoint): boolean {
+    if (this.covering(service, draining).length > 0) return true;
+    // A peer's decision may arrive before its record, and Consul's maintenance has no record if it began without a quorum.
+    const record = this.#options.registry.records.services.get(service)?.records.get(draining.id);
+    const consul = decodeConsulNative(draining.native);
+    const reason = consul?.maintenance ?? consul?.nodeMaintenance;
+    return (record?.process.decision.maintenanceRevision ?? reason) !== undefined;
   }
 
   /** @returns whether the instance's drain changed */

@@ -9,6 +9,8 @@ import { aCaller, aSecuredControlPlane } from "../../../../test/support/identity
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import { MemoryStore } from "../../../../test/support/registry/memory-store.ts";
 import type { MaintenanceRequest } from "../../../api/maintenance-service.ts";
+import { endpointListOf, listEntryOf } from "../../../discovery/core/endpoint-list.ts";
+import { serviceKey } from "../../../shared/core/names.ts";
 import { eurekaApi } from "../compat/eureka/eureka-api.ts";
 import type { ControlPlane } from "../start.ts";
 
@@ -50,6 +52,27 @@ function draining({ replica }: ControlPlane): string[] {
   );
   return records.flatMap(({ id, isDraining }) => (isDraining ? id : [])).sort();
 }
+
+/** Returns the instances that a watcher in simple mode would call. */
+function simpleList({ discovery }: ControlPlane, service: string): string[] {
+  discovery.commit();
+  const all = discovery.find(serviceKey("default", service))?.endpoints() ?? [];
+  const { endpoints, backups } = endpointListOf(all.map(listEntryOf));
+  return [...endpoints, ...backups].map(({ id }) => id);
+}
+
+test("an instance in maintenance is no last resort, even while it drains itself or after a restart", async () => {
+  const store = new MemoryStore();
+  const { plane, clock } = mesh({ store });
+  await start(plane, MACHINE);
+  await plane.replica.drain(aLeaseKey("a", "r1"), 0, signal);
+  await plane.replica.drain(aLeaseKey("b", "r1"), 0, signal);
+  expect(simpleList(plane, "orders")).toEqual(["b"]);
+  clock.advance(1_500);
+  await new Promise(setImmediate);
+  const again = aControlPlane(clock, { store, resourceStore: plane.resources.store });
+  expect(simpleList(again, "orders")).toEqual(["b"]);
+});
 
 test.each([[MACHINE], ["10.0.0.6/31"], ["::ffff:10.0.0.7"], [aLeaseKey("a")]])(
   "the maintenance of %j covers a later process from its first version on, until it ends",
@@ -147,10 +170,9 @@ test("Consul's node maintenance outlasts a deregistration, and its service maint
   await put("maintenance?enable=true&reason=disk");
   await restart();
   expect(draining(plane)).toEqual(["a", "web-1"]);
-  expect((await consul.get("/v1/health/service/web")).body[0].Checks[0]).toMatchObject({
-    CheckID: "_node_maintenance",
-    Notes: "disk",
-  });
+  expect((await consul.get("/v1/health/state/critical")).body).toContainEqual(
+    expect.objectContaining({ CheckID: "_node_maintenance", Notes: "disk" }),
+  );
   await maintenance.end(operator, MACHINE);
   await put("check/register", { Name: "alive", ServiceID: "web-1", TTL: "10s" });
   expect(draining(plane)).toEqual([]);
@@ -158,6 +180,23 @@ test("Consul's node maintenance outlasts a deregistration, and its service maint
   await new Promise(setImmediate);
   expect(plane.resources.store.history.list()).toEqual([]);
 });
+
+test.each(["maintenance", "service/maintenance/web-1"])(
+  "Consul's %s leaves no last resort, and no address for clients that ignore checks",
+  async (path) => {
+    const clock = new FakeClock();
+    const plane = aControlPlane(clock);
+    const { consul, put, enter } = consulAt(plane, clock);
+    plane.discovery.settle();
+    await enter();
+    await put(`${path}?enable=true`);
+    expect(simpleList(plane, "web")).toEqual([]);
+    for (const list of ["health", "catalog"])
+      expect((await consul.get(`/v1/${list}/service/web`)).body).toEqual([]);
+    await put(`${path}?enable=false`);
+    expect(simpleList(plane, "web")).toEqual(["web-1"]);
+  },
+);
 
 test("Consul's node and service maintenance end independently", async () => {
   const { plane, clock, maintenance } = mesh();
@@ -281,6 +320,7 @@ test("a Eureka override is listed as maintenance, and ends with a deregistration
   await ask("PUT", "e/status", "value=OUT_OF_SERVICE");
   await enter();
   expect([draining(plane), maintenance.list(operator).length]).toEqual([["e"], 1]);
+  expect(simpleList(plane, "web")).toEqual([]);
   await ask("DELETE", "e");
   await enter();
   expect([draining(plane), maintenance.list(operator)]).toEqual([[], []]);

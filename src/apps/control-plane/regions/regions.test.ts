@@ -167,6 +167,22 @@ describe("exports and imports", () => {
     expect(ofAll.updates.map(({ service }) => service)).toEqual(["orders"]);
   });
 
+  it("tells the other region's agents that an instance is in maintenance", async () => {
+    const { us, eu, pass } = await twoRegions();
+    const agent = eu.agent().watch("orders--us");
+    await us.write("Maintenance", "machine", {
+      machine: "10.0.0.7",
+      reason: "",
+      startedBy: "ana",
+      startedAt: new Date(0).toISOString(),
+    });
+    await pass();
+    expect(agent.updates.flatMap(({ upserts }) => upserts).at(-1)).toMatchObject({
+      state: "draining",
+      isInMaintenance: true,
+    });
+  });
+
   it("shares neither unexported services, nor unsuitable instances, nor imports", async () => {
     const { us, eu, pass } = await twoRegions({}, { export: ["*"] });
     us.add("s1", { service: "secret" });

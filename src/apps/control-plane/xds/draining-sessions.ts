@@ -22,6 +22,8 @@ export class DrainingSessions {
   readonly #ended: (service: ServiceKey) => void;
   readonly #drains = new Map<ServiceKey, Map<string, Drain>>();
   readonly #replacements = new Map<ServiceKey, Replacement>();
+  /** The registrations that clients have seen in service. */
+  readonly #served = new Map<ServiceKey, Set<string>>();
 
   /** @param ended called when an endpoint's sticky sessions must move to other endpoints */
   constructor(clock: Clock, ended: (service: ServiceKey) => void) {
@@ -33,12 +35,17 @@ export class DrainingSessions {
   follow(view: ServiceView, sessionDrainMs: number): (endpoint: Endpoint) => boolean {
     const before = this.#drains.get(view.key);
     const now = new Map<string, Drain>();
+    const servedBefore = this.#served.get(view.key);
+    const served = new Set<string>();
     for (const endpoint of sessionDrainMs > 0 ? view.endpoints() : []) {
-      if (endpoint.state !== "draining") continue;
       const key = registrationKey(endpoint);
+      if (endpoint.state !== "draining" || servedBefore?.has(key)) served.add(key);
+      // A maintenance may have been reported as safe before this replica had a client for the service.
+      if (endpoint.state !== "draining" || (endpoint.isInMaintenance && !served.has(key))) continue;
       now.set(key, before?.get(key) ?? this.#begin(view.key, sessionDrainMs));
       before?.delete(key);
     }
+    this.#served.set(view.key, served);
     this.#forgetDrains(view.key);
     if (now.size > 0) this.#drains.set(view.key, now);
     return (endpoint) =>
@@ -64,6 +71,7 @@ export class DrainingSessions {
   }
 
   forget(service: ServiceKey): void {
+    this.#served.delete(service);
     this.#forgetDrains(service);
     this.#forgetReplacement(service);
   }

@@ -314,3 +314,49 @@ test("a version with the weight 0 does not replace a draining instance", async (
   clock.advance(11_000);
   expect((await drain.result).outcome).toBe("safe");
 });
+
+function startMaintenance(deadlineMs: number) {
+  const request = { target: aLeaseKey("i1"), reason: "" };
+  const { signal } = new AbortController();
+  return plane.access.maintenance.start({ name: "me", peer: "" }, request, deadlineMs, signal);
+}
+
+test("a drained instance is a last resort until its maintenance starts, and again when that ends", async () => {
+  register(1);
+  const client = new XdsTestClient(plane, { userAgent: "envoy" }).ask(
+    "endpoints",
+    "default/orders",
+  );
+  const isListed = (): boolean | undefined => {
+    client.ack("endpoints");
+    clock.advance(100);
+    return client.endpoints?.includes("10.0.0.1");
+  };
+  await plane.replica.drain(aLeaseKey("i1"), 0, new AbortController().signal);
+  expect(isListed()).toBe(true);
+  await startMaintenance(0);
+  expect(isListed()).toBe(false);
+  await plane.access.maintenance.end({ name: "me", peer: "" }, aLeaseKey("i1"));
+  expect(isListed()).toBe(true);
+});
+
+test("the maintenance of an instance that is already drained waits for the callers again", async () => {
+  register(1, 2);
+  const proxy = anEnvoyXdsClient(plane);
+  const drain = startDrain();
+  await new Promise(setImmediate);
+  proxy.ack("member");
+  clock.advance(11_000);
+  expect((await drain.result).outcome).toBe("safe");
+  expect((await startMaintenance(0)).drain.outcome).toBe("deadline");
+  clock.advance(11_000);
+  expect((await startMaintenance(0)).drain.outcome).toBe("safe");
+});
+
+test("the first client after the start of a maintenance gets no instance for its sessions", async () => {
+  register(1, 2);
+  await withPolicy("adaptive?session=cookie:home&sessionDrain=30s");
+  await startMaintenance(0);
+  const client = new XdsTestClient(plane, { userAgent: "gRPC C-core linux Python" });
+  expect(client.ask("endpoints", "default/orders").endpoints).toBe("0 10.0.0.2:8080*100");
+});

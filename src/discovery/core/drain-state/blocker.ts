@@ -131,7 +131,7 @@ function describe(one: BlockerCause): readonly [DrainBlockReason, string] {
     case "no-replacement":
       return [
         "last-endpoint",
-        "no other instance can take the requests, so any caller still uses this one; start another instance first",
+        "no other instance can take the requests, so any caller still needs this one; start another instance first",
       ];
     case "no-failover":
       return ["last-endpoint", `the caller cannot fail over to ${one.target}: ${one.why}`];

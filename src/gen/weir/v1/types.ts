@@ -73,7 +73,7 @@ export const EndpointState = {
   ENDPOINT_STATE_SUSPECT: 3,
   /**
    * ENDPOINT_STATE_DRAINING - The endpoint is finishing its in-flight requests. Agents select a draining endpoint only if no other endpoint is
-   * available.
+   * available, and never if it is in maintenance.
    */
   ENDPOINT_STATE_DRAINING: 4,
   UNRECOGNIZED: -1,
@@ -330,6 +330,11 @@ export interface Endpoint {
    * starting with the first. An empty list means unknown.
    */
   contentVersion: bigint[];
+  /**
+   * Whether a draining endpoint is in maintenance. Agents never select it, even if no other endpoint is available.
+   * `hash` covers this field too.
+   */
+  inMaintenance: boolean;
 }
 
 export interface Endpoint_MetadataEntry {
@@ -1182,6 +1187,7 @@ function createBaseEndpoint(): Endpoint {
     operatorRevision: 0n,
     firstRegistered: 0n,
     contentVersion: [],
+    inMaintenance: false,
   };
 }
 
@@ -1241,6 +1247,9 @@ export const Endpoint: MessageFns<Endpoint> = {
         writer.uint64(v);
       }
       writer.join();
+    }
+    if (message.inMaintenance !== false) {
+      writer.uint32(112).bool(message.inMaintenance);
     }
     return writer;
   },
@@ -1374,6 +1383,14 @@ export const Endpoint: MessageFns<Endpoint> = {
             }
 
             break;
+          }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.inMaintenance = reader.bool();
+            continue;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

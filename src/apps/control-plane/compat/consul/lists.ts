@@ -123,8 +123,8 @@ export function findByConsulName(
 }
 
 /**
- * Consul lists an instance in its maintenance mode as critical. Any other drain stands for a deregistration, because clients
- * such as Spring Cloud Consul ignore the checks by default.
+ * Omits draining instances, even in Consul's maintenance mode, because clients such as Spring Cloud Consul ignore the checks
+ * by default.
  * @param isAnonymous whether the client lacks a mesh certificate, so that some instances would refuse it
  */
 export function isListedForCaller(
@@ -132,9 +132,7 @@ export function isListedForCaller(
   isAnonymous: boolean,
 ): boolean {
   if (isAnonymous && !view.servesAnonymous(endpoint)) return false;
-  if (endpoint.state !== "draining") return true;
-  const registration = decodeConsulNative(endpoint.native);
-  return (registration?.maintenance ?? registration?.nodeMaintenance) !== undefined;
+  return endpoint.state !== "draining";
 }
 
 export function jsonBuffer(value: unknown): Buffer {

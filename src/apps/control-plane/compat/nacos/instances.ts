@@ -83,7 +83,8 @@ export function registrationOf(
     locality: isZone ? locality : NO_LOCALITY,
     metadata: fitting,
     native: encodeNativeField(name, overflow),
-    health: healthy ? "healthy" : "unhealthy",
+    // The weight 0 alone would leave a disabled instance as a last resort.
+    health: healthy && enabled ? "healthy" : "unhealthy",
     registrationId,
     generation: 0,
     leaseMs: DEFAULT_LEASE_MS,

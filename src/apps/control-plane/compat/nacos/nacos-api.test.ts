@@ -70,7 +70,7 @@ test.each([
   [{ weight: 0.5 }, { weight: 50 }, { weight: 0.5 }],
   [{ weight: 10_000 }, { weight: 10_000 }, { weight: 10_000 }],
   [{ healthy: false }, { state: "unhealthy" }, { healthy: false }],
-  [{ enabled: false }, { weight: 0 }, undefined],
+  [{ enabled: false }, { weight: 0, state: "unhealthy" }, undefined],
   [{ clusterName: "HZ" }, { locality: { zone: "HZ" } }, { clusterName: "HZ" }],
   [{ ip: "::1" }, { address: { kind: "ip", value: "::1" } }, { ip: "::1", port: 5000 }],
   [

@@ -51,6 +51,9 @@ test("an exported endpoint is ready only if agents would send traffic to its ins
     "IPv4 http:8080 192.0.2.1,192.0.2.2?,192.0.2.3!,192.0.2.4?",
   ]);
   expect(exported([draining, backup]).texts).toEqual(["IPv4 http:8080 192.0.2.3!,192.0.2.4"]);
+  expect(exported([{ ...draining, isInMaintenance: true }]).texts).toEqual([
+    "IPv4 http:8080 192.0.2.3?",
+  ]);
 });
 
 test.each<[KubernetesPort[], Port[], string]>([

@@ -139,7 +139,9 @@ function groupsOf(
   // Ready instances come last, so they overwrite unready instances with the same address and port.
   for (const endpoint of [...endpoints.filter((one) => !ready.has(one)), ...ready]) {
     const ports = portsOf(endpoint.ports, service);
-    const otherwise = endpoint.state === "draining" ? "draining" : "idle";
+    // kube-proxy uses a terminating endpoint that still serves as a last resort.
+    const isLastResort = endpoint.state === "draining" && !endpoint.isInMaintenance;
+    const otherwise = isLastResort ? "draining" : "idle";
     const conditions = CONDITIONS[ready.has(endpoint) ? "ready" : otherwise];
     const { zone } = endpoint.locality;
     for (const ip of ipsOf(endpoint, addressesOf)) {
