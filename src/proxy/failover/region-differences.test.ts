@@ -98,7 +98,7 @@ test.each([
 
 test.each([
   ["a gateway's Route selects it", "edge", { service: "orders" }, /rule beta of default\/edge/],
-  ["the service's own Route falls back to all versions", "orders", {}, /^$/],
+  ["the service's own Route selects it", "orders", {}, /rule beta of default\/orders/],
 ])("a version is missing in the other region, and %s", async (_, owner, backend, obstacle) => {
   const agent = aFailoverAgent();
   const Route = {
@@ -112,9 +112,9 @@ test.each([
   const request = { host: `${owner}.weir` };
   expect((await outcomeOf(agent, request)).obstacle).toMatch(obstacle);
   agent.publish("orders", meshEndpoints("eu", 1, { version: "v2", state: "draining" }), specs);
-  expect((await outcomeOf(agent, request)).by).toBe(owner === "edge" ? "eu" : "us");
+  expect((await outcomeOf(agent, request)).by).toBe("eu");
   agent.publish("orders", [], specs);
-  expect((await outcomeOf(agent, request)).by).toBe(owner === "edge" ? "503" : "us");
+  expect((await outcomeOf(agent, request)).by).toBe("503");
 });
 
 test("an obstacle is reported together with the drain, and so is a target that has not been tested", () => {

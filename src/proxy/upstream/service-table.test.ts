@@ -103,7 +103,7 @@ test.each([
     const { table } = tableWith();
     const backends = [
       { subset: { version: "canary" }, weight: canaryWeight },
-      { subset: { version: "main" }, weight: 100 - canaryWeight },
+      { subset: { version: "" }, weight: 100 - canaryWeight },
     ];
     const resources = [{ kind: "Route", revision: 1, spec: JSON.stringify({ backends }) }];
     table.subscribe("default", "orders");

@@ -101,9 +101,12 @@ test.each<[string, TestInstance, object | undefined, string | undefined]>([
   ],
   ["a mirror", { version: "v2" }, { backends: [V1], rules: [{ mirror: V2 }] }, undefined],
   [
-    "a last resort in use",
+    "a fallback in use",
     { version: "v2" },
-    { backends: [{ subset: { version: "v3" } }] },
+    {
+      backends: [{ subset: { version: "v3" } }, { ...V2, fallback: true }],
+      rules: [{ matches: [{ method: "PUT" }], backends: [V1] }],
+    },
     undefined,
   ],
   [
