@@ -66,6 +66,7 @@ async function build(target) {
         // `weir demo` starts this entry as a separate process, so it needs its own file in the bundle.
         "plain-service": join(root, "src/apps/demo/plain-service.ts"),
         "agent-worker": join(root, "src/apps/agent/workers/main.ts"),
+        "stop-guard": join(root, "src/apps/agent/docker/stop-guard/main.ts"),
         // The thread that signs certificates also needs its own file.
         "signer-worker": join(
           root,

@@ -9,7 +9,7 @@ services:
   web:
     <<: *weir
     labels: { weir.mesh/service: web, weir.mesh/port: 8080 }
-    stop_signal: SIGCONT        # lets the agent drain the container first; not for databases
+    stop_signal: SIGCONT        # lets the agent drain the container first
     stop_grace_period: 60s
   orders:
     <<: *weir

@@ -32,12 +32,14 @@ export interface LocalInstance {
 /** The fields of an instance that can change without a new process or address. */
 export interface InstanceLabels extends Pick<LocalInstance, "defaults"> {
   readonly instance: Pick<LocalInstance["instance"], "weight" | "priority" | "metadata">;
+  /** The ports that are registered already, followed by new ones. Default: unchanged. */
+  readonly ports?: Instance["ports"] | undefined;
 }
 
 export function withLabelsOf(
   local: LocalInstance,
-  { defaults, instance }: InstanceLabels,
+  { defaults, instance, ports = local.instance.ports }: InstanceLabels,
 ): LocalInstance {
   const { weight, priority, metadata } = instance;
-  return { ...local, defaults, instance: { ...local.instance, weight, priority, metadata } };
+  return { ...local, defaults, instance: { ...local.instance, weight, priority, metadata, ports } };
 }

@@ -30,6 +30,8 @@ export interface InboundInstance extends LocalInstance {
   readonly inboundPorts?: readonly number[];
   /** Returns the program's current addresses besides `programHost`, any one of which a port may be bound to. */
   readonly otherAddresses?: () => readonly string[];
+  /** Whether the running program can gain ports, which follow the others and leave its registration and connections intact. */
+  readonly gainsPorts?: boolean;
   /** The port to register, if callers reach the inbound listener through a port mapping. */
   readonly publishedPort?: number;
   /** Whether the instance's settings contain `inbound: none`. */

@@ -11,14 +11,18 @@ import type { MeshSecurity } from "./mesh-security.ts";
 import { type InboundPathOptions, InboundRequestHandler } from "./request/inbound-path.ts";
 import { takeServedTraffic } from "./telemetry/traffic-reporter.ts";
 
+export interface InboundPort extends InboundListenerSpec {
+  readonly handler: InboundRequestHandler;
+}
+
 /** The inbound listeners of one local instance: one per application port, or none without `inbound`. */
 export class InboundPorts {
-  readonly listeners: readonly (InboundListenerSpec & {
-    readonly handler: InboundRequestHandler;
-  })[];
+  listeners: readonly InboundPort[] = [];
   readonly #foreign: ForeignAdmission | undefined;
-  readonly #local: InboundInstance;
+  #local: InboundInstance;
+  readonly #options: InboundPathOptions;
   readonly #security: MeshSecurity | undefined;
+  readonly #formerPorts: readonly Port[] = [];
 
   /**
    * @param security `undefined` without an identity
@@ -30,22 +34,28 @@ export class InboundPorts {
     security: MeshSecurity | undefined,
     formerPorts?: readonly Port[],
   ) {
-    const { inbound: listen, instance } = local;
+    const { inbound, instance } = local;
     const service = serviceKey(instance.namespace, instance.service);
     this.#local = local;
+    this.#options = options;
     this.#security = security;
-    if (listen === undefined) {
-      this.listeners = [];
-      return;
-    }
-    const gate = security?.gateOf(service);
+    if (inbound === undefined) return;
     this.#foreign = security?.foreign.open(service, instance.id);
-    const former = formerPorts ?? security?.formerPorts(service, instance.id) ?? [];
-    this.listeners = instance.ports.map((port, i) => ({
+    this.#formerPorts = formerPorts ?? security?.formerPorts(service, instance.id) ?? [];
+    this.listeners = this.listenersFor(local);
+  }
+
+  /** Returns the current listeners, followed by one for each further port of `local`. */
+  listenersFor(local: InboundInstance): InboundPort[] {
+    const { inbound: listen, instance } = local;
+    if (listen === undefined) return [];
+    const service = serviceKey(instance.namespace, instance.service);
+    const gate = this.#security?.gateOf(service);
+    const create = (port: Port, i: number): InboundPort => ({
       ...placeOf(
         listen,
         local.inboundPorts?.[i],
-        former.find(({ name }) => name === port.name)?.port,
+        this.#formerPorts.find(({ name }) => name === port.name)?.port,
       ),
       service,
       isTcp: port.protocol === "tcp",
@@ -53,11 +63,17 @@ export class InboundPorts {
       countForeign: this.#foreign?.countConnection,
       handler: new InboundRequestHandler(
         { ...local, instance: { ...instance, ports: [port] } },
-        options,
+        this.#options,
         gate,
         this.#foreign,
       ),
-    }));
+    });
+    return instance.ports.map((port, i) => this.listeners[i] ?? create(port, i));
+  }
+
+  /** Call when the listeners that `listenersFor` has returned are open. */
+  extend(local: InboundInstance, listeners: readonly InboundPort[]): void {
+    [this.#local, this.listeners] = [local, listeners];
   }
 
   /** Returns the instance with its listeners' ports. @param addresses the bound addresses, in the order of `listeners` */

@@ -1,5 +1,5 @@
 import { counterpartPort, portLayoutOf } from "../../routing/core/counterpart-port.ts";
-import { choosePort, portNameFor } from "../../routing/core/port-choice.ts";
+import { choosePort, missesContainer, portNameFor } from "../../routing/core/port-choice.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { Port } from "../../shared/core/instance.ts";
@@ -72,6 +72,7 @@ export class StandbyPorts {
   portAt(group: Group, endpoint: Endpoint, request: PortRequest): Port | undefined {
     const { traffic, destination = {} } = request;
     const { layout } = this;
+    if (this.#model && missesContainer(this.#local.key, this.#model, destination)) return undefined;
     const named = request.port ?? destination.targetPort ?? group.service.settings.port;
     const meant = named === undefined ? this.meantBy(request) : undefined;
     const port = meant

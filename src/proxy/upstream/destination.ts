@@ -3,6 +3,7 @@ import {
   type CallDestination,
   choosePort,
   isUnregisteredPort,
+  missesContainer,
   portNameFor,
   type TrafficKind,
 } from "../../routing/core/port-choice.ts";
@@ -34,11 +35,13 @@ export function isReplacedByStandby(service: UpstreamService, { endpoint }: Endp
 /** Whether an instance with the selected port can accept a new connection in any group, or is being replaced. */
 export function hasUsableDestination(
   service: UpstreamService,
-  { instance, targetPort }: CallDestination,
+  destination: CallDestination,
 ): boolean {
+  const { instance, targetPort } = destination;
   const loads = instance === undefined ? service.candidates : [usableInstance(service, instance)];
-  const hasPort = ({ ports }: Endpoint): boolean =>
-    ports.some(({ name }) => name === (targetPort ?? name));
+  const hasPort = (endpoint: Endpoint): boolean =>
+    endpoint.ports.some(({ name }) => name === (targetPort ?? name)) &&
+    !missesContainer(service.key, endpoint, destination);
   return (
     loads.some((load) => load && hasPort(load.endpoint)) ||
     service.awaitsReplacement(
@@ -62,11 +65,13 @@ export function portForNewConnection(
 ): Port | undefined {
   const [any] = service.loads;
   const portOf = (endpoint: Endpoint): Port | undefined =>
-    choosePort(
-      endpoint.ports,
-      "http",
-      portNameFor(endpoint, "http", destination, service.settings.port),
-    );
+    missesContainer(service.key, endpoint, destination)
+      ? undefined
+      : choosePort(
+          endpoint.ports,
+          "http",
+          portNameFor(endpoint, "http", destination, service.settings.port),
+        );
   const load = service.loadOf(destination.instance ?? "") ?? service.candidates[0] ?? any;
   const port = load && portOf(load.endpoint);
   if (port !== undefined) return port;
@@ -92,7 +97,7 @@ export function usualTraffic(service: UpstreamService): TrafficKind {
 /** Why the selected instance or port cannot be used; `undefined` if the selection is not the cause. */
 export function whyNoDestination(
   service: UpstreamService,
-  { instance, targetPort, calledPort }: CallDestination = {},
+  { instance, targetPort, calledPort, exactFor }: CallDestination = {},
   picked?: EndpointLoad,
 ): string | undefined {
   const { key } = service;
@@ -104,6 +109,8 @@ export function whyNoDestination(
       ? `the instance ${instance} of ${key} is ${endpoint.state}`
       : undefined;
   }
+  if (picked && missesContainer(key, picked.endpoint, { calledPort, exactFor }))
+    return `the container ${picked.endpoint.id} of ${key} has not registered the called port; check its label weir.mesh/port`;
   if (picked && lacksServicePort(service, picked.endpoint, { targetPort, calledPort }))
     return `the port ${calledPort} of the Service ${key} leads to a port that ${picked.endpoint.id} has not registered; add it to the annotation weir.mesh/port`;
   const names = picked?.endpoint.ports.map(({ name }) => name);
@@ -112,12 +119,13 @@ export function whyNoDestination(
   return `the instance ${picked?.endpoint.id} of ${key} has no port "${targetPort}", only: ${names.join(", ")}; correct the upstream`;
 }
 
-/** Whether a pod has called a port of a Kubernetes Service for which this endpoint has no counterpart. */
+/** Whether a container, or a pod that uses a Kubernetes Service, has called a port for which this endpoint has no counterpart. */
 export function lacksServicePort(
-  { settings }: UpstreamService,
+  { key, settings }: UpstreamService,
   endpoint: Endpoint,
   destination: CallDestination | undefined,
 ): boolean {
+  if (missesContainer(key, endpoint, destination)) return true;
   if (settings.place === undefined || destination?.calledPort === undefined) return false;
   return (
     (destination.targetPort ?? settings.port) === undefined &&

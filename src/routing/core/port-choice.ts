@@ -1,4 +1,4 @@
-import { APP_PORTS_LABEL } from "../../shared/core/agent-labels.ts";
+import { APP_PORTS_LABEL, CONTAINER_PORTS_LABEL } from "../../shared/core/agent-labels.ts";
 import type { Instance, Port, Protocol } from "../../shared/core/instance.ts";
 import { trafficOf } from "../../shared/core/kubernetes-traffic.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
@@ -43,6 +43,8 @@ export function protocolToUse(port: Port, traffic: TrafficKind): Protocol {
 export interface CallDestination {
   /** The port number that the application called. */
   readonly calledPort?: number | undefined;
+  /** The service that a container has called. That service's containers take the call only at `calledPort`. */
+  readonly exactFor?: ServiceKey | undefined;
   /** The name of the instance's port, if an upstream sets one. */
   readonly targetPort?: string | undefined;
   /** The id of the only instance that may be used. */
@@ -61,7 +63,7 @@ type PortsOf = Pick<Instance, "ports" | "metadata">;
 export function portNameFor(
   endpoint: PortsOf,
   traffic: TrafficKind,
-  { calledPort, targetPort }: CallDestination,
+  { calledPort, targetPort, exactFor }: CallDestination,
   configured: string | undefined,
 ): string | undefined {
   const { ports } = endpoint;
@@ -69,6 +71,7 @@ export function portNameFor(
   if (configured !== undefined || calledPort === undefined || ports.length === 1) return configured;
   const called = portNumbered(endpoint, trafficOf(endpoint).ports?.get(calledPort) ?? calledPort);
   if (called === undefined) return undefined;
+  if (exactFor !== undefined && isContainer(endpoint)) return called.name;
   // Ignore a called port that cannot carry the traffic, such as gRPC to an HTTP/1.1 port, if another port can.
   const carries = ({ protocol }: Port): boolean => PREFERRED_PROTOCOLS[traffic].includes(protocol);
   return called.protocol === "tcp" || carries(called) || !ports.some(carries)
@@ -78,10 +81,24 @@ export function portNameFor(
 
 /** Finds a port by the application's own port number. Behind an agent, the registered numbers are the agent's ports. */
 function portNumbered({ ports, metadata }: PortsOf, number: number): Port | undefined {
-  const own = metadata.get(APP_PORTS_LABEL);
+  const own = metadata.get(CONTAINER_PORTS_LABEL) ?? metadata.get(APP_PORTS_LABEL);
   return own === undefined
     ? ports.find(({ port }) => port === number)
     : ports[own.split(",").indexOf(String(number))];
+}
+
+export function isContainer({ metadata }: PortsOf): boolean {
+  return metadata.has(CONTAINER_PORTS_LABEL);
+}
+
+/** Whether a container has called a port that this container of the called service does not have, or an unknown port. */
+export function missesContainer(
+  service: ServiceKey,
+  endpoint: PortsOf,
+  destination: CallDestination | undefined,
+): boolean {
+  if (destination?.exactFor !== service || !isContainer(endpoint)) return false;
+  return portNumbered(endpoint, destination.calledPort ?? 0) === undefined;
 }
 
 /**
@@ -100,5 +117,6 @@ export function isUnregisteredPort(endpoint: PortsOf, servicePort: number): bool
 
 /** Returns the port numbers on which the application itself listens. */
 export function applicationPorts({ ports, metadata }: PortsOf): number[] {
-  return metadata.get(APP_PORTS_LABEL)?.split(",").map(Number) ?? ports.map(({ port }) => port);
+  const own = metadata.get(CONTAINER_PORTS_LABEL) ?? metadata.get(APP_PORTS_LABEL);
+  return own?.split(",").map(Number) ?? ports.map(({ port }) => port);
 }

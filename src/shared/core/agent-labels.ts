@@ -9,6 +9,9 @@ import { checkMetadata } from "./validate-metadata.ts";
 /** The application's own port numbers, in the order of the registered inbound ports: `5672,15672`. */
 export const APP_PORTS_LABEL = "weir-ports";
 
+/** Marks a Docker container, and lists its own port numbers in the same way. Containers reach it at no other number. */
+export const CONTAINER_PORTS_LABEL = "weir-container-ports";
+
 /** The source address that a TCP application sees for mesh callers: `loopback`, `machine`, or a configured address. */
 export const SOURCE_ADDRESS_LABEL = "weir-source";
 export const SOURCE_LOOPBACK = "loopback";

@@ -8,6 +8,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { buildRunOutcome, type RunOutcome } from "../harness/scale.ts";
 import {
   checkAgentRestart,
+  checkStopsWithoutAgent,
   deploy,
   GUARANTEES_UNDER_LOAD,
   waitForInstances,
@@ -61,7 +62,14 @@ async function followPage({ example, second }: Hosts, say: Say): Promise<void> {
       ),
     { intervalMs: 500 },
   );
+  say("stops without the agent");
+  await checkStopsWithoutAgent(example);
+  await example.run("docker compose -f weir.yaml up --wait");
   await example.run(`${page.get("uninstall")}`);
+  await waitUntil(
+    async () => assert.equal(await example.run("docker ps -aqf name=weir-stop-guard"), ""),
+    { intervalMs: 500 },
+  );
   assert.doesNotMatch(
     await example.run("nft list tables; ip route show table all"),
     /weir_docker|weir0/,

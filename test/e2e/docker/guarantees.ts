@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import type { Hosts } from "./hosts.ts";
+import type { Hosts, Shell } from "./hosts.ts";
 import type { Load } from "./load.ts";
 
 const AGENT = "weir-host-agent-1";
@@ -131,6 +131,20 @@ export async function checkAgentRestart(hosts: Hosts): Promise<number> {
   assert.equal((await call(hosts, "resolve orders")).address, address);
   assert.deepEqual(await call(hosts, "greet db:5432"), { service: "db" });
   return tookMs;
+}
+
+/** Stops a container of the manual's example while the agent hangs, is down, and has been removed. */
+export async function checkStopsWithoutAgent(example: Shell): Promise<void> {
+  for (const [fault, repair] of [
+    [`docker pause ${AGENT}`, `docker unpause ${AGENT}`],
+    [`docker kill ${AGENT}`, "true"],
+    ["docker compose -f weir.yaml down", "true"],
+  ]) {
+    const exitCode = await example.run(`
+      docker compose up --wait orders >&2; ${fault} >&2; docker compose stop orders >&2; ${repair} >&2
+      docker inspect -f '{{.State.ExitCode}}' $(docker compose ps -aq orders | head -1)`);
+    assert.equal(exitCode, "143", `SIGTERM has not ended the container after ${fault}`);
+  }
 }
 
 export async function deploy(hosts: Hosts, replicas: number, version = 0): Promise<void> {

@@ -2,9 +2,10 @@ import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { connect } from "node:net";
 import { decode, encode } from "dns-packet";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { forwardDnsQuery } from "../../../src/apps/agent/docker/io/forward-dns.ts";
 import { openRegistrationFile } from "../../../src/apps/agent/docker/io/state-files.ts";
+import { runStopGuard } from "../../../src/apps/agent/docker/stop-guard/run-stop-guard.ts";
 import { splitHostPort } from "../../../src/shared/core/host-port.ts";
 import { postFrom, resolveFrom } from "../../support/docker/container-calls.ts";
 import { aDockerHost, inProject } from "../../support/docker/docker-host.ts";
@@ -93,6 +94,138 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     }
     for (let i = 0; i < 30; i++) await call(web, "orders.weir", closed);
     expect(await call(web)).toBe("200 own");
+  });
+
+  test("refuses a call to a port that the label omits, instead of delivering it to the listed port", async () => {
+    const { engine, web, serve, call, lists, port, showProcess } = await aDockerHost();
+    const admin = await freePort();
+    const container = engine.container("a", 3, { service: "orders", port: String(port) });
+    showProcess(container)([port, admin]);
+    for (const at of [port, admin])
+      await serve(container, at, (_, response) => response.end(`${at}`));
+    container.play("create", "start", "healthy");
+    await lists("a healthy");
+    await answers(() => call(web), `200 ${port}`);
+    await expect(call(web, "orders.weir", admin)).rejects.toThrow("ECONNREFUSED");
+  });
+
+  test.each(["a closed port", "no port"])(
+    "reaches each open port of a container that lists %s, but not its loopback port",
+    async (listed) => {
+      const { engine, web, serve, call, port, showProcess } = await aDockerHost();
+      const [first, second, local] = [await freePort(), await freePort(), await freePort()];
+      const container = engine.container("a", 3, {
+        service: "orders",
+        port: listed === "no port" ? "auto" : `${port},auto`,
+      });
+      showProcess(container)([first, second], local);
+      for (const at of [first, second, local])
+        await serve(container, at, (_, response) => response.end(`${at}`));
+      container.play("create", "start", "healthy");
+      for (const at of [first, second])
+        await answers(() => call(web, "orders.weir", at), `200 ${at}`);
+      await expect(call(web, "orders.weir", local)).rejects.toThrow("ECONNREFUSED");
+    },
+  );
+
+  test("adds a port that one replica opens later, and keeps its registration and its requests", async () => {
+    const { cluster, engine, web, run, serve, call, lists, port, showProcess } =
+      await aDockerHost();
+    const later = await freePort();
+    const arrived = Promise.withResolvers<ServerResponse>();
+    const container = engine.container("a", 3, { service: "orders", port: `${port},auto` });
+    const setOpenPorts = showProcess(container);
+    setOpenPorts([port]);
+    await serve(container, port, ({ method }, response) =>
+      method === "POST" ? arrived.resolve(response) : response.end(),
+    );
+    container.play("create", "start", "healthy");
+    await lists("a healthy");
+    const inFlight = call(web);
+    const response = await arrived.promise;
+    await run("b", 4);
+    await lists("a healthy", "b healthy");
+    const query = { namespace: "default", service: "orders", metadata: new Map() };
+    const registrations = async (): Promise<string[]> =>
+      (await cluster.api().registry.listInstances(query)).instances
+        .map(({ instance }) => instance.registrationId)
+        .sort();
+    const before = await registrations();
+
+    await serve(container, later, (_, answer) => answer.end("later"));
+    setOpenPorts([port, later]);
+    await answers(() => call(web, "orders.weir", later), "200 later");
+    for (let i = 0; i < 10; i++) expect(await call(web, "orders.weir", later)).toBe("200 later");
+    expect(await registrations()).toEqual(before);
+    response.end("done");
+    expect(await inFlight).toBe("200 done");
+  });
+
+  test("fails a call to a port that a deploy has removed, and reaches other instances at any number", async () => {
+    const { cluster, engine, web, run, serve, call, lists, port } = await aDockerHost(
+      undefined,
+      {},
+      { mode: "permissive" },
+    );
+    const old = await run("old", 3);
+    await answers(() => call(web), `200 old ${AS_WEB}`);
+    const moved = await freePort();
+    const container = engine.container("new", 4, { service: "orders", port: String(moved) });
+    await serve(container, moved, (_, response) => response.end("new"));
+    container.play("create", "start", "healthy");
+    old.play("exit", "remove");
+    await lists("new healthy");
+    await answers(() => call(web, "orders.weir", moved), "200 new");
+    expect(await call(web)).toMatch(/^503 .*has not registered the called port/);
+
+    const machine = engine.container("machine", 9, {});
+    await serve(machine, port, (_, response) => response.end("machine"));
+    await cluster.api().registry.register({
+      instance: anInstance({
+        id: "machine",
+        service: "orders",
+        address: { kind: "ip", value: machine.address },
+        ports: [{ name: "main", port, protocol: "http1" }],
+        leaseMs: 300_000,
+      }),
+      defaults: undefined,
+      leaseToken: new Uint8Array(),
+    });
+    await answers(() => call(web, "orders.weir", 80), "200 machine");
+    for (let i = 0; i < 10; i++) expect(await call(web, "orders.weir", 80)).toBe("200 machine");
+  });
+
+  test("has a guard that leaves a stop to it, and sends the signal when the agent is down", async () => {
+    const { agent, engine, web, run, call, lists } = await aDockerHost();
+    const stopGuard = runStopGuard({
+      engineSocket: engine.socketPath,
+      gateway: `${engine.prefix}.0.1`,
+      log: SILENT_LOG,
+    });
+    onTestFinished(stopGuard);
+    const arrived = Promise.withResolvers<ServerResponse>();
+    const drained = await run("drained", 3, {
+      listener: ({ method }, response) =>
+        method === "POST" ? arrived.resolve(response) : response.end(),
+    });
+    await lists("drained healthy");
+    const inFlight = call(web);
+    const response = await arrived.promise;
+    drained.play("announceStop");
+    const orphan = await run("orphan", 4, { graceSeconds: 3_600 });
+    await lists("drained draining", "orphan healthy");
+    expect(drained.signals).toEqual([]);
+    response.end("done");
+    expect(await inFlight).toBe("200 done");
+    await waitUntil(() => expect(drained.signals).toEqual([SIGTERM]));
+    drained.play("exit");
+
+    await agent.stop();
+    orphan.play("announceStop");
+    await waitUntil(() =>
+      expect([drained.signals, orphan.signals]).toEqual([[SIGTERM], [SIGTERM]]),
+    );
+    for (const one of [orphan, web]) one.play("exit");
   });
 
   test("does not give a waiting call the identity of the next container at its address", async () => {

@@ -5,6 +5,7 @@ import { expect, onTestFinished, vi } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import type { DockerConfig } from "../../../src/apps/agent/docker/config.ts";
 import type { NetworkTool } from "../../../src/apps/agent/docker/io/host-network.ts";
+import { HostProcesses } from "../../../src/apps/agent/docker/io/host-processes.ts";
 import { runDockerAgent } from "../../../src/apps/agent/docker/main.ts";
 import { freePort } from "../harness/free-port.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
@@ -12,6 +13,7 @@ import { waitUntil } from "../harness/wait-until.ts";
 import { startSecureCluster } from "../identity/secure-cluster.ts";
 import { postFrom, resolveFrom } from "./container-calls.ts";
 import { type FakeContainer, FakeEngine } from "./fake-engine.ts";
+import { FakeProc } from "./fake-proc.ts";
 
 export function inProject(project: string, name: string, dependsOn = ""): Record<string, string> {
   const labels = Object.entries({ project, service: name, depends_on: dependsOn });
@@ -22,10 +24,11 @@ export function inProject(project: string, name: string, dependsOn = ""): Record
 export async function aDockerHost(
   nameServers: () => readonly string[] = () => [],
   serverFlags = {},
+  authority: Parameters<typeof startSecureCluster>[0] = {},
 ) {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
   const [cluster, stateDir, port] = [
-    await startSecureCluster({}, serverFlags),
+    await startSecureCluster(authority, serverFlags),
     scratchFolder(),
     await freePort(),
   ];
@@ -47,12 +50,18 @@ export async function aDockerHost(
       fileText,
     }) as DockerConfig;
   let rules = "";
+  const proc = new FakeProc();
+  const processes = new HostProcesses(proc.root);
   const networkTool = vi.fn<NetworkTool>(async (_, [verb], script) => {
     rules = verb === "delete" ? "" : (script ?? rules);
     return "";
   });
   const startAgent = async (changes: Partial<typeof flags> = {}) => {
-    const agent = await runDockerAgent(config("", changes), "test", { networkTool, nameServers });
+    const agent = await runDockerAgent(config("", changes), "test", {
+      networkTool,
+      nameServers,
+      processes,
+    });
     onTestFinished(() => agent.stop());
     return agent;
   };
@@ -83,6 +92,21 @@ export async function aDockerHost(
     networkTool,
     redirected,
     serve,
+    /** Makes a container's process visible, from its next step on. @returns a function that sets its listening sockets */
+    showProcess(container: FakeContainer): (ports: readonly number[], onLoopback?: number) => void {
+      // The ids exceed Linux's limit, so no signal can reach a real process.
+      const Pid = 2 ** 23 + Number(container.address.split(".")[3]);
+      container.changes = { ...container.changes, State: { Pid } };
+      proc.setProcess(Pid, container.id, container.address);
+      const row = (address: string, at: number): string => `${address}:${at.toString(16)} 0:0 0A`;
+      return (ports, onLoopback) =>
+        proc.setSockets(
+          Pid,
+          "tcp",
+          ...ports.map((at) => row("00000000", at)),
+          ...(onLoopback === undefined ? [] : [row("0100007F", onLoopback)]),
+        );
+    },
     agent: await startAgent(),
     rules: (): string => rules,
     call: async (from: FakeContainer, name = "orders.weir", called = port): Promise<string> =>

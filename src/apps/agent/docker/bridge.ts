@@ -72,7 +72,7 @@ export async function openBridge(
     accept: (socket, called, refused) => void calls.serve(socket, called, refused),
   });
   cleanup.defer(() => ownAddresses.stop());
-  containers.observe(() => void ownAddresses.review());
+  containers.observe(() => void Promise.all([addresses.reviewPorts(), ownAddresses.review()]));
 
   // The checks are independent, so that the rules are restored even while Docker hangs.
   const networkProblem = keepChecking(deps, cleanup, () => engine.ensureNetwork(subnet));

@@ -20,11 +20,17 @@ interface Dependencies extends Pick<ContainerDependencies, "clock" | "proxies"> 
   readonly containersRead: Promise<void>;
 }
 
-interface CallTarget {
-  /** The mesh name and port. */
-  readonly host: string;
+export interface CallTarget {
+  readonly service: ServiceKey;
+  /** `undefined` if the service has no port with the called number. */
+  readonly port: number | undefined;
   /** Returns the only instance that may take the next request. */
   instance?(): string | undefined;
+}
+
+export function meshHostOf({ service: key, port }: CallTarget): string {
+  const { namespace, service } = splitServiceKey(key);
+  return `${service}.${namespace}.${MESH_DOMAIN}${port === undefined ? "" : `:${port}`}`;
 }
 
 /** Hands each connection to the proxy of the calling container's service, which gives the call its identity. */
@@ -46,10 +52,9 @@ export class ContainerCalls {
     return containers.callerAt(address, calledAtMs);
   }
 
-  /** @param called a mesh name with a port, or a container's own address */
   async serve(
     socket: Socket,
-    called: string | CalledAddress,
+    called: CallTarget | CalledAddress,
     refused: (why: string) => void,
   ): Promise<void> {
     const refuse = (why: string): void => {
@@ -60,7 +65,7 @@ export class ContainerCalls {
     const caller = await this.identify(source);
     if (caller?.membership === undefined)
       return refuse(`no container with valid Weir labels has the address ${source}`);
-    const target = typeof called === "string" ? { host: called } : this.#targetAt(called, caller);
+    const target = "service" in called ? called : this.#targetAt(called, caller);
     if (target === undefined)
       return refuse(
         `${caller.container.name} has called a container of another project by its address; call SERVICE.NAMESPACE.${MESH_DOMAIN} instead`,
@@ -69,7 +74,11 @@ export class ContainerCalls {
     if (typeof proxy === "string") return refuse(proxy);
     const subsetOf = (service: ServiceKey): LabelSubset | undefined =>
       this.#subsetOf(caller, service);
-    proxy.serve(socket, target.host, refused, () => ({ instance: target.instance?.(), subsetOf }));
+    proxy.serve(socket, meshHostOf(target), refused, () => ({
+      instance: target.instance?.(),
+      subsetOf,
+      exactFor: target.service,
+    }));
   }
 
   /** An address selects one of several replicas. The only or a stopping container stands for its service, so that deploys lose nothing. */
@@ -77,14 +86,15 @@ export class ContainerCalls {
     const { containers } = this.#deps;
     const found = findAddressee(caller, port, containers.history.of(address), containers.known);
     if (found?.membership === undefined) return undefined;
-    const { namespace, service } = splitServiceKey(found.membership.service);
-    const host = `${service}.${namespace}.${MESH_DOMAIN}:${port}`;
-    const replicas = containers.membersOf(found.membership.service);
+    const { service } = found.membership;
+    const replicas = containers.membersOf(service);
     const called = replicas.find(
       ({ container }) => container.id === found.container.id && container.address === address,
     );
     const hasSibling = replicas.some((one) => one !== called && one.wantedInstance());
-    return hasSibling ? { host, instance: () => called?.wantedInstance()?.instance.id } : { host };
+    return hasSibling
+      ? { service, port, instance: () => called?.wantedInstance()?.instance.id }
+      : { service, port };
   }
 
   /** The result is cached, because each subset object has its own balancer. */

@@ -1,4 +1,5 @@
 import { MESH_DOMAIN, meshServiceOf } from "../../../routing/core/match.ts";
+import { applicationPorts } from "../../../routing/core/port-choice.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import { waitForEvent } from "../../../shared/timing/wait-for-event.ts";
 import type { Containers } from "./containers.ts";
@@ -10,7 +11,7 @@ import type { ServiceAddresses } from "./service-addresses.ts";
 /** How long a starting agent may need to register the containers that were already running. */
 const CATCH_UP_MS = 30_000;
 
-/** The time after its start in which a container that listens immediately gets registered. */
+/** The time in which a container that listens immediately after its start gets registered, or a port after it was found. */
 const REGISTRATION_MS = 2_000;
 
 /** The time after its start in which a container that one port has made healthy may still open another. */
@@ -40,27 +41,41 @@ export class ContainerNames {
     if (caller?.membership === undefined) return [];
     const { container, membership } = caller;
     const typed = name.slice(0, -MESH_DOMAIN.length - 1);
+    const called = meshServiceOf(name, splitServiceKey(membership.service).namespace);
+    const named = called && serviceKey(called.namespace, called.service);
+    await this.#findNewPorts(container, typed, named);
     const own = typed.includes(".")
       ? undefined
       : findProjectName(container, typed, this.#deps.containers.known);
     if (own !== undefined && own.service === undefined) return own.addresses;
-    const called = meshServiceOf(name, splitServiceKey(membership.service).namespace);
-    const service = own?.service ?? (called && serviceKey(called.namespace, called.service));
+    const service = own?.service ?? named;
     if (service === undefined) return [];
     const address = await this.#addresses().resolve(service);
-    if (own?.running.includes(container) && this.#mayBeStarting(service, caller))
+    if (own?.running.some(({ id }) => id === container.id) && this.#mayBeStarting(service, caller))
       return [listeningAddressOf(container)];
-    if (own !== undefined) await this.#waitForRegistration(service, own.running);
+    await this.#waitForRegistration(service, own?.running ?? []);
     if (own?.addresses.length && this.#isUnannounced(service, own.running)) return own.addresses;
     if (address !== undefined) return [address];
     const isAbsent = this.#addresses().isCurrent(service) || mayMeanOutsideName(container, name);
     return isAbsent ? [] : "unknown";
   }
 
+  /** A caller may know that a port has just opened, so it must not have to wait for the next periodic read. */
+  async #findNewPorts(caller: Container, typed: string, service?: ServiceKey): Promise<void> {
+    const { all, known } = this.#deps.containers;
+    const running = findProjectName(caller, typed, known)?.running ?? [];
+    const called = all.filter(
+      ({ container, membership }) =>
+        membership?.findsPorts && (membership.service === service || running.includes(container)),
+    );
+    await Promise.all(called.map(({ ports }) => ports.review()));
+  }
+
   /** A starting server may look up its own name in order to listen there. */
   #mayBeStarting(service: ServiceKey, caller: KnownContainer): boolean {
     const mayOpenLaterPort =
-      (caller.membership?.local?.instance.ports.length ?? 0) > 1 &&
+      (caller.membership?.findsPorts ||
+        (caller.membership?.local?.instance.ports.length ?? 0) > 1) &&
       this.#deps.clock.wallMs() < caller.container.startedAtMs + LATER_PORTS_MS;
     return mayOpenLaterPort || !this.#isListed(service, [caller]);
   }
@@ -76,14 +91,35 @@ export class ContainerNames {
 
   /** A dependent starts right after its dependency, and may try only once to connect to a server that already listens. */
   async #waitForRegistration(service: ServiceKey, running: readonly Container[]): Promise<void> {
-    const { clock, plane } = this.#deps;
-    const ageMs = clock.wallMs() - Math.max(...running.map(({ startedAtMs }) => startedAtMs));
-    if (ageMs < 0 || ageMs >= REGISTRATION_MS || this.#isListed(service)) return;
-    await waitForEvent(clock, REGISTRATION_MS - ageMs, (listed) =>
-      plane.table.observe(() => {
-        if (this.#isListed(service)) listed();
-      }),
+    const { clock, plane, containers } = this.#deps;
+    const members = containers.membersOf(service).filter(({ isServing }) => isServing);
+    const leftMs = (times: readonly number[]): number => {
+      const ageMs = clock.wallMs() - Math.max(...times);
+      return ageMs < 0 ? 0 : REGISTRATION_MS - ageMs;
+    };
+    const waitFor = async (waitMs: number, isDone: () => boolean): Promise<void> => {
+      if (waitMs <= 0 || isDone()) return;
+      await waitForEvent(clock, waitMs, (done) =>
+        plane.table.observe(() => {
+          if (isDone()) done();
+        }),
+      );
+    };
+    await waitFor(leftMs(running.map(({ startedAtMs }) => startedAtMs)), () =>
+      this.#isListed(service),
     );
+    await waitFor(leftMs(members.map(({ ports }) => ports.foundAtMs)), () =>
+      this.#hasAllPorts(service, members),
+    );
+  }
+
+  /** Whether callers can reach each port that one of the members has. */
+  #hasAllPorts(service: ServiceKey, members: readonly KnownContainer[]): boolean {
+    const endpoints = this.#deps.plane.table.entry(service)?.set.endpoints() ?? [];
+    const usable = endpoints.filter(({ state }) => state !== "unhealthy").flatMap(applicationPorts);
+    return members
+      .flatMap(({ membership }) => membership?.local?.instance.ports ?? [])
+      .every(({ port }) => usable.includes(port));
   }
 
   #isListed(

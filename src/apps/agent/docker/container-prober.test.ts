@@ -7,7 +7,7 @@ import { ContainerProber } from "./container-prober.ts";
 
 const TARGET = { kind: "tcp", host: "mesh", port: 80 } as const;
 
-function aService(probedPorts = [80, 9100]) {
+function aService(probedPorts = [80, 9100], listed = probedPorts) {
   const [clock, usualPorts] = [new FakeClock(), new Map()];
   const start = (...open: string[]) => {
     const prober: Prober = {
@@ -20,8 +20,17 @@ function aService(probedPorts = [80, 9100]) {
       { name: "lan", address: "lan", aliases: [], isInternal: false, isOnHost: false },
       { name: "own", address: "own", aliases: [], isInternal: false, isOnHost: true },
     ];
-    const membership = { service: serviceKey("shop", "orders"), probedPorts };
-    const probed = { container: aContainer({ otherNetworks }), membership };
+    const membership = {
+      service: serviceKey("shop", "orders"),
+      probedPorts,
+      listedPorts: listed.map((port) => ({ port })),
+      findsPorts: true,
+    };
+    const probed = {
+      container: aContainer({ otherNetworks }),
+      membership,
+      ports: { read: async () => undefined },
+    };
     const search = new ContainerProber(probed, { clock, prober, usualPorts });
     const passes = async (one: Prober = search) =>
       (await one.probe(TARGET, 1_000, new AbortController().signal)).ok;
@@ -60,6 +69,23 @@ test("a replacement gets 10 s to open its service's usual port, and its own repl
   expect(await changed.passes()).toBe(false);
   await clock.advance(10_000);
   expect([await changed.passes(), await start("mesh:9100").passes()]).toEqual([true, true]);
+});
+
+test("a port that is not listed passes only while the listed port is neither expected nor lost", async () => {
+  const { clock, start } = aService([80, 9100], [80]);
+  expect(await start("mesh:9100").passes()).toBe(true);
+
+  const crashing = start("mesh:9100", "mesh:80");
+  await crashing.passes();
+  crashing.open.pop();
+  expect(await crashing.passes()).toBe(false);
+
+  const moved = start("mesh:9100");
+  await moved.passes();
+  await clock.advance(29_999);
+  expect(await moved.passes()).toBe(false);
+  await clock.advance(1);
+  expect(await moved.passes()).toBe(true);
 });
 
 test("a container whose serving port has closed no longer ignores its stop signal, but keeps its other port", async () => {

@@ -1,3 +1,4 @@
+import type { Port } from "../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { ProbeResult, Prober, ProbeTarget } from "../../../shared/probe/prober.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
@@ -6,11 +7,20 @@ import { type Container, otherAddressesOf } from "./core/container.ts";
 /** How long a process that has opened a later port gets to open the port on which its service has answered so far. */
 const USUAL_PORT_WAIT_MS = 10_000;
 
+/** The same for a port that only the agent has found. It is longer, because a JVM opens its JMX port long before it serves. */
+const USUAL_PORT_WAIT_UNLISTED_MS = 30_000;
+
 export interface ProbedContainer {
   readonly container: Container;
   readonly membership:
-    | { readonly service: ServiceKey; readonly probedPorts: readonly number[] }
+    | {
+        readonly service: ServiceKey;
+        readonly listedPorts: readonly Pick<Port, "port">[];
+        readonly findsPorts: boolean;
+        readonly probedPorts: readonly number[];
+      }
     | undefined;
+  readonly ports: { read(): Promise<void> };
 }
 
 export interface ContainerProberDependencies {
@@ -28,7 +38,7 @@ interface ProbedProcess {
   port?: number;
 }
 
-/** Probes a container at whichever of its addresses and listed ports it listens on. */
+/** Probes a container at whichever of its addresses and registered ports it listens on. */
 export class ContainerProber implements Prober {
   readonly #probed: ProbedContainer;
   readonly #deps: ContainerProberDependencies;
@@ -43,6 +53,17 @@ export class ContainerProber implements Prober {
   readonly otherAddresses = (): readonly string[] => otherAddressesOf(this.#probed.container);
 
   async probe(target: ProbeTarget, timeoutMs: number, signal: AbortSignal): Promise<ProbeResult> {
+    const result = await this.#probeAnyPort(target, timeoutMs, signal);
+    // Callers stop holding requests when a replacement is healthy, so all of its open ports must be registered by then.
+    if (result.ok && this.#probed.membership?.findsPorts) await this.#probed.ports.read();
+    return result;
+  }
+
+  async #probeAnyPort(
+    target: ProbeTarget,
+    timeoutMs: number,
+    signal: AbortSignal,
+  ): Promise<ProbeResult> {
     const { container, membership } = this.#probed;
     const { clock, usualPorts } = this.#deps;
     if (this.#process?.startedAtMs !== container.startedAtMs)
@@ -50,8 +71,13 @@ export class ContainerProber implements Prober {
     const process = this.#process;
     const first = await this.#probePort(target, timeoutMs, signal);
     if (membership === undefined) return first;
-    const { service, probedPorts } = membership;
-    for (const [index, port] of probedPorts.entries()) {
+    const { service, listedPorts, probedPorts } = membership;
+    const isListed = (number?: number): boolean => listedPorts.some(({ port }) => port === number);
+    // An application that has closed its listed port is down, even if its metrics port is still open.
+    const ports = isListed(process.port) ? probedPorts.filter(isListed) : probedPorts;
+    const waitMs = (port: number): number =>
+      isListed(port) ? USUAL_PORT_WAIT_MS : USUAL_PORT_WAIT_UNLISTED_MS;
+    for (const [index, port] of ports.entries()) {
       const result =
         index === 0 ? first : await this.#probePort({ ...target, port }, timeoutMs, signal);
       if (result.isRefused) continue;
@@ -61,7 +87,7 @@ export class ContainerProber implements Prober {
       const isUsualPortDue =
         process.port === undefined &&
         probedPorts.slice(0, index).includes(usualPorts.get(service) ?? 0) &&
-        clock.nowMs() < process.openedAtMs + USUAL_PORT_WAIT_MS;
+        clock.nowMs() < process.openedAtMs + waitMs(port);
       if (isUsualPortDue) break;
       process.port = port;
       usualPorts.set(service, port);

@@ -4,7 +4,7 @@ import type { DockerProblem } from "../../../shared/core/status-report.ts";
 import { waitForEvent } from "../../../shared/timing/wait-for-event.ts";
 import { ComposeDeploys } from "./compose-deploys.ts";
 import { AddressHistory } from "./core/address-history.ts";
-import type { Container, SentSignal } from "./core/container.ts";
+import { type Container, isManaged, type SentSignal } from "./core/container.ts";
 import { isolationWarnings } from "./core/project-warnings.ts";
 import type { KnownContainer } from "./core/projects.ts";
 import { groupCallersFirst } from "./core/stop-order.ts";
@@ -51,12 +51,7 @@ export class Containers {
     this.#outsiders.delete(id);
     if (known && this.#byAddress.get(known.container.address) === known)
       this.#byAddress.delete(known.container.address);
-    if (
-      container === undefined ||
-      (!container.isOnBridge &&
-        !container.sharesBridgeAddress &&
-        Object.keys(container.labels).length === 0)
-    ) {
+    if (container === undefined || !isManaged(container)) {
       this.#byId.delete(id);
       void known?.leave(0, { ...known.container, state: "exited", address: "" });
       if (container?.project !== undefined) this.#outsiders.set(id, { container });
@@ -64,7 +59,8 @@ export class Containers {
       return;
     }
     if (known === undefined && this.#isLeaving) return;
-    const managed = known ?? new ManagedContainer(container, this.#deps, this.#deploys);
+    const managed =
+      known ?? new ManagedContainer(container, this.#deps, this.#deploys, () => this.#changed());
     this.#byId.set(id, managed);
     void managed.update(container, signals);
     this.#changed();
@@ -179,7 +175,9 @@ export class Containers {
 
   async #drainInOrder(all: readonly ManagedContainer[]): Promise<void> {
     const isTcp = ({ membership }: ManagedContainer): boolean =>
-      membership?.local?.instance.ports.some(({ protocol }) => protocol === "tcp") === true;
+      membership?.local !== undefined &&
+      (membership.listedPorts.length === 0 ||
+        membership.listedPorts.some(({ protocol }) => protocol === "tcp"));
     // Databases and brokers leave last, because the requests that are being drained still need them.
     await this.#leaveCallersFirst(all.filter((one) => !isTcp(one)));
     await Promise.all(all.filter(isTcp).map((one) => one.leave(TCP_SHUTDOWN_DRAIN_MS)));

@@ -7,7 +7,7 @@ import type { ContainerDependencies, ManagedContainer } from "./managed-containe
 const RESPONSE_MS = 1_000;
 
 /** The longest time by which Docker's stop of a container follows its stop of the agent. */
-const STOP_LAG_MS = 3_000;
+export const STOP_LAG_MS = 3_000;
 
 interface ObservedContainers {
   readonly all: readonly ManagedContainer[];

@@ -20,6 +20,8 @@ test("labels select the ports and the instance's fields", () => {
     service: "shop/orders",
     isShared: false,
     local: undefined,
+    listedPorts: [],
+    findsPorts: false,
     probedPorts: [],
   });
   expect(read({})?.local?.instance.ports).toEqual([{ name: "main", port: 80, protocol: "http1" }]);
@@ -41,11 +43,29 @@ test("labels select the ports and the instance's fields", () => {
   });
 });
 
+test.each<[Container["labels"], number[], number[], boolean]>([
+  [{}, [80], [80], true],
+  [{}, [], [], true],
+  [{ port: "81, auto", protocol: "grpc" }, [80], [81], true],
+  [{ port: "auto", shared: "true" }, [80, 443], [], true],
+  [{ port: "81" }, [80], [81], false],
+])(
+  "the labels %j with the exposed ports %j list %j, and find others: %s",
+  (labels, exposedPorts, listed, findsPorts) => {
+    const membership = read(labels, { exposedPorts });
+    expect([membership?.listedPorts.map(({ port }) => port), membership?.findsPorts]).toEqual([
+      listed,
+      findsPorts,
+    ]);
+  },
+);
+
 test.each<[Container["labels"], Partial<Container>, RegExp]>([
   [{ ports: "80" }, {}, /ports is unknown; did you mean weir.mesh\/port/],
   [{}, { labels: { port: "80" } }, /service is missing/],
   [{ service: "My_Shop" }, {}, /service is "My_Shop"/],
   [{ port: "80:80" }, {}, /port is "80:80"/],
+  [{ port: "auto,80" }, {}, /may end with auto/],
   [{ port: "80,80" }, {}, /distinct/],
   [{}, { exposedPorts: [80, 443] }, /port is missing.*80, 443/],
   [{ shared: "yes" }, {}, /shared is "yes"/],

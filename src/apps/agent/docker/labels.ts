@@ -12,7 +12,7 @@ import { splitServiceName } from "../../../proxy/settings.ts";
 import { closestWord } from "../../../shared/config/closest.ts";
 import { parseSettings } from "../../../shared/config/parse-settings.ts";
 import { serviceField } from "../../../shared/config/word-fields.ts";
-import { withAgentLabels } from "../../../shared/core/agent-labels.ts";
+import { CONTAINER_PORTS_LABEL, withAgentLabels } from "../../../shared/core/agent-labels.ts";
 import type { Port } from "../../../shared/core/instance.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
@@ -20,6 +20,7 @@ import { quoteUntrusted } from "../../../shared/core/text.ts";
 import type { ProbeResult, Prober } from "../../../shared/probe/prober.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
 import { type Container, LABEL_PREFIX, SIGNAL } from "./core/container.ts";
+import { AUTO_PORTS } from "./core/open-ports.ts";
 import { PROJECT_LABEL } from "./core/projects.ts";
 import { type BridgeSubnet, NETWORK_NAME } from "./core/subnet.ts";
 
@@ -63,7 +64,11 @@ export interface Membership {
   readonly isShared: boolean;
   /** `undefined` for a container that only makes calls. */
   readonly local: InboundInstance | undefined;
-  /** The ports of which any one can pass the probe, in the order of the label; none if a label sets the probe. */
+  /** The ports that the label or the image names. They come first among the instance's ports. */
+  readonly listedPorts: readonly Port[];
+  /** Whether the other ports on which the container listens are registered too. */
+  readonly findsPorts: boolean;
+  /** The ports of which any one can pass the probe, in the order of the instance; none if a label sets the probe. */
   readonly probedPorts: readonly number[];
 }
 
@@ -74,6 +79,7 @@ type LabelDefaults = Pick<ProxyConfig, "namespace" | "locality">;
 
 /**
  * Translates a container's labels and state into its service and instance.
+ * @param foundPorts the ports that the container has opened besides the listed ones
  * @returns `undefined` for a container that does not ask to join
  * @throws MeshError INVALID_ARGUMENT that names the wrong label
  */
@@ -81,6 +87,7 @@ export function readMembership(
   container: Container,
   defaults: LabelDefaults & { readonly docker: Pick<BridgeSubnet, "containerRange"> },
   search: ServerSearch,
+  foundPorts: readonly number[] = [],
 ): Membership | undefined {
   const labels = ownLabels(container);
   if (Object.keys(labels).length === 0) return undefined;
@@ -110,11 +117,17 @@ export function readMembership(
       `needs the Docker network ${NETWORK_NAME}; add it to the container's networks`,
     );
   const { namespace, service } = splitServiceName(name, defaults.namespace);
-  const ports = readPorts(labels, container.exposedPorts);
-  const unused = ["protocol", "instance", "shared", "keep-forwarded-for"].find(
-    (one) => ports.length === 0 && one in labels,
+  const { listedPorts, findsPorts } = readPorts(labels, container.exposedPorts);
+  const unused = [
+    ...["protocol", "keep-forwarded-for"].filter(() => listedPorts.length === 0),
+    ...["instance", "shared"].filter(() => listedPorts.length === 0 && !findsPorts),
+  ].find((one) => one in labels);
+  if (unused !== undefined)
+    throw labelError(unused, `has no effect without a number in ${LABEL_PREFIX}port`);
+  // TCP carries any protocol unchanged.
+  const ports = listedPorts.concat(
+    foundPorts.map((port): Port => ({ name: `port-${port}`, port, protocol: "tcp" })),
   );
-  if (unused !== undefined) throw labelError(unused, `has no effect without ${LABEL_PREFIX}port`);
   const forwarding = readSwitch(labels, "keep-forwarded-for") && {
     hiddenProxyNetwork: defaults.docker.containerRange,
   };
@@ -123,6 +136,8 @@ export function readMembership(
   return {
     service: serviceKey(namespace, service),
     isShared: readSwitch(labels, "shared"),
+    listedPorts,
+    findsPorts,
     probedPorts: fields.probe === undefined ? ports.map(({ port }) => port) : [],
     local:
       ports.length === 0 || container.isOneOff
@@ -133,6 +148,7 @@ export function readMembership(
               locality: defaults.locality,
             }),
             ...forwarding,
+            gainsPorts: findsPorts,
           },
   };
 }
@@ -179,22 +195,25 @@ function checkStopSignal(
 function readPorts(
   { port: given, protocol: named = "http1" }: Container["labels"],
   exposed: readonly number[],
-): Port[] {
-  if (given === "none") return [];
+): Pick<Membership, "listedPorts" | "findsPorts"> {
+  if (given === "none") return { listedPorts: [], findsPorts: false };
   if (given === undefined && exposed.length > 1)
     throw labelError(
       "port",
       `is missing, and the container exposes several ports: ${exposed.join(", ")}`,
     );
-  const numbers =
-    given?.split(",").map((one) => (/^\s*\d+\s*$/.test(one) ? Number(one) : 0)) ?? exposed;
+  const words = given?.split(",").map((one) => one.trim()) ?? [...exposed.map(String), AUTO_PORTS];
+  const findsPorts = words.at(-1) === AUTO_PORTS;
+  const numbers = words
+    .slice(0, findsPorts ? -1 : undefined)
+    .map((one) => (/^\d+$/.test(one) ? Number(one) : 0));
   if (numbers.some((port, i) => port < 1 || port > 65_535 || numbers.indexOf(port) !== i))
     throw labelError(
       "port",
-      `is ${quoteUntrusted(given ?? "")}; write distinct port numbers, like 8080 or 8080,9090, or none`,
+      `is ${quoteUntrusted(given ?? "")}; write distinct port numbers, like 8080 or 8080,9090, which may end with ${AUTO_PORTS}, or none`,
     );
   const protocols = named.split(",").map((one) => one.trim());
-  return numbers.map((port, i) => {
+  const listedPorts = numbers.map((port, i) => {
     const protocol = protocolSchema.safeParse(protocols[i] ?? protocols[0]).data;
     if (protocol === undefined || ![1, numbers.length].includes(protocols.length))
       throw labelError(
@@ -203,6 +222,7 @@ function readPorts(
       );
     return { name: numbers.length === 1 ? "main" : `port-${port}`, port, protocol };
   });
+  return { listedPorts, findsPorts };
 }
 
 function readInstance(
@@ -242,9 +262,14 @@ function readInstance(
     { ...local.probe, prober: search, ...(fields.probe === undefined && DEFAULT_PROBE_PACE) },
     container,
   );
-  const metadata = withAgentLabels(local.instance.metadata, { [PROJECT_LABEL]: container.project });
-  if (container.project !== undefined && !metadata.has(PROJECT_LABEL))
-    throw labelError("instance", `leaves no room in the metadata for the label ${PROJECT_LABEL}`);
+  const added = {
+    [PROJECT_LABEL]: container.project,
+    [CONTAINER_PORTS_LABEL]: served.ports.map(({ port }) => port).join(),
+  };
+  const metadata = withAgentLabels(local.instance.metadata, added);
+  for (const [name, value] of Object.entries(added))
+    if (value !== undefined && metadata.get(name) !== value)
+      throw labelError("instance", `leaves no room in the metadata for the label ${name}`);
   return {
     ...applyInboundSettings({ ...local, instance: { ...local.instance, metadata } }, entry),
     probe,

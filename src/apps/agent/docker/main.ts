@@ -41,14 +41,18 @@ import { KnownImages } from "./known-images.ts";
 import { SavedRegistrations } from "./saved-registrations.ts";
 import { ServiceProxies } from "./service-proxies.ts";
 import { admitStartingContainers } from "./starting-containers.ts";
+import { GuardContainer } from "./stop-guard/guard-container.ts";
 
-/** The interval at which the proxies of services without containers are closed, and open ports are reviewed. */
+/** The interval at which the proxies of services without containers are closed, and the stop guard is reviewed. */
 const SWEEP_MS = 10_000;
 
 /** Far more services than one host runs at a time. */
 const MAX_REMEMBERED_SERVICES = 1_000;
 
-type DockerStartOptions = RuntimeStartOptions & BridgeOptions;
+interface DockerStartOptions extends RuntimeStartOptions, BridgeOptions {
+  /** Default: those of `/proc`. */
+  readonly processes?: HostProcesses;
+}
 
 /** @throws MeshError if Docker, the network rules, the admin port or the identity cannot be used */
 export function runDockerAgent(
@@ -90,6 +94,7 @@ async function startDockerAgent(
   const { host, proxies, containers, hostProblems } = await serveContainers(
     () => current,
     engine,
+    options.processes ?? new HostProcesses(),
     runtime,
     gateway,
     cleanup,
@@ -179,6 +184,7 @@ interface ServedContainers {
 async function serveContainers(
   config: () => DockerConfig,
   engine: DockerEngine,
+  processes: HostProcesses,
   runtime: ProcessRuntime,
   gateway: BridgeGateway,
   cleanup: CleanupStack,
@@ -209,7 +215,7 @@ async function serveContainers(
     clock,
     log,
     engine,
-    processes: new HostProcesses(),
+    processes,
     plane: host.proxy.plane,
     prober: proberByKind(PROBERS_BY_KIND),
     proxies,
@@ -237,19 +243,21 @@ async function serveContainers(
       .closeUnused(containers.activeServices(), clock.nowMs())
       .catch((err: unknown) => log.error({ err }, "an unused proxy did not stop cleanly"));
   cleanup.defer(repeatTogether(clock, SWEEP_MS, sweep));
-  const reviewPorts = async (): Promise<void> => {
-    for (const one of containers.all) await one.reviewOpenPorts();
+  const guard = new GuardContainer(deps);
+  const reviewGuard = (): void => {
+    if (follower.problem === undefined) void guard.review();
   };
-  cleanup.defer(repeatTogether(clock, SWEEP_MS, () => void reviewPorts()));
+  cleanup.defer(repeatTogether(clock, SWEEP_MS, reviewGuard));
   const hostProblems = (): string[] =>
     [...new Set([follower.problem, bridgeProblem()])].flatMap((one) => one ?? []);
   host.proxy.addStatus({
     dockerProblems: () => [
       ...hostProblems().map((description) => ({ container: "", description, isBlocking: true })),
       ...containers.problems(),
+      ...guard.problems,
     ],
   });
-  await cleanup.waitFor(follower.start().then(read.resolve));
+  await cleanup.waitFor(Promise.all([follower.start().then(read.resolve), guard.review()]));
   await registrations.endFormer(containers.instanceKeys());
   return { host, proxies, containers, hostProblems };
 }

@@ -5,7 +5,6 @@ import type { OpenRequest } from "../../../proxy/request/inbound-path.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { DockerProblem } from "../../../shared/core/status-report.ts";
 import type { Log } from "../../../shared/log/log.ts";
-import { pause } from "../../../shared/timing/pause.ts";
 import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 import type { DockerConfig } from "./config.ts";
 import { ContainerProber, type ContainerProberDependencies } from "./container-prober.ts";
@@ -14,13 +13,14 @@ import type { Container, SentSignal } from "./core/container.ts";
 import {
   memberWarnings,
   missingLabelWarnings,
+  portWarnings,
   spoofingWarnings,
-  unlistedPortWarnings,
 } from "./core/container-warnings.ts";
 import { isContainerAddress } from "./core/subnet.ts";
 import type { DockerEngine } from "./io/engine.ts";
 import type { HostProcesses } from "./io/host-processes.ts";
 import { type Membership, readMembership } from "./labels.ts";
+import { PortFinder } from "./port-finder.ts";
 import type { SavedRegistrations } from "./saved-registrations.ts";
 import type { ServiceProxies, ServiceProxy } from "./service-proxies.ts";
 import { StopSignal } from "./stop-signal.ts";
@@ -46,6 +46,7 @@ export class ManagedContainer {
   membership: Membership | undefined;
   problems: readonly DockerProblem[] = [];
   maxDrainMs = Number.POSITIVE_INFINITY;
+  readonly ports: PortFinder;
   readonly #deps: ContainerDependencies;
   readonly #order: StopOrder<ManagedContainer>;
   readonly #steps = new SerialQueue();
@@ -56,19 +57,24 @@ export class ManagedContainer {
   #registration: Registration | undefined;
   #paused: Registration | undefined;
   #labelProblem: string | undefined;
-  #openPorts: readonly string[] = [];
-  #portsReadAtMs = 0;
   #isLeaving = false;
   #cancelReview: (() => void) | undefined;
 
+  /** @param onPortsChanged is called after `membership` has been updated */
   constructor(
     container: Container,
     deps: ContainerDependencies,
     order: StopOrder<ManagedContainer>,
+    onPortsChanged: () => void,
   ) {
     this.#order = order;
     this.container = container;
     this.#deps = deps;
+    this.ports = new PortFinder(this, deps, () => {
+      const updated = this.update();
+      onPortsChanged();
+      return updated;
+    });
     this.#prober = new ContainerProber(this, deps);
     this.#signal = new StopSignal(container, { ...deps, prober: this.#prober.servingPort });
   }
@@ -77,7 +83,9 @@ export class ManagedContainer {
   update(container: Container = this.container, signals?: readonly SentSignal[]): Promise<void> {
     this.container = container;
     this.#signal.update(container, signals);
+    this.ports.forgetFormerProcess();
     this.#readLabels();
+    this.ports.update();
     const known = this.#registration;
     if (
       known &&
@@ -97,20 +105,6 @@ export class ManagedContainer {
   /** Resolves when no request to Docker is pending for this container. */
   async signalled(): Promise<void> {
     await this.#signal.sending;
-  }
-
-  /** Reading the kernel's socket tables takes milliseconds, so the interval doubles with the container's age. */
-  async reviewOpenPorts(): Promise<void> {
-    const { clock, processes } = this.#deps;
-    const isDue = clock.wallMs() >= 2 * this.#portsReadAtMs - this.container.startedAtMs;
-    if (!isDue || this.wantedInstance() === undefined) return;
-    this.#portsReadAtMs = clock.wallMs();
-    const open = processes.openPorts(this.container);
-    // Requests are served between the reads for two containers.
-    await pause(clock, 0);
-    if (isDeepStrictEqual(open, this.#openPorts)) return;
-    this.#openPorts = open;
-    void this.update();
   }
 
   noteDockerStopping(): void {
@@ -144,6 +138,7 @@ export class ManagedContainer {
           { ...this.container, health: isAdmitted ? "healthy" : health },
           config,
           this.#prober,
+          this.ports.found,
         );
       else
         this.#labelProblem = `its address ${address} is reserved for services; choose one in ${config.docker.containerRange}`;
@@ -203,9 +198,12 @@ export class ManagedContainer {
 
   /** Returns the instance that should be registered now. */
   wantedInstance(): InboundInstance | undefined {
-    const isServing =
-      this.container.address !== "" && !this.#isLeaving && this.#signal.stop === undefined;
-    return isServing ? this.membership?.local : undefined;
+    return this.isServing ? this.membership?.local : undefined;
+  }
+
+  get isServing(): boolean {
+    const { address, isOneOff } = this.container;
+    return address !== "" && !isOneOff && !this.#isLeaving && this.#signal.stop === undefined;
   }
 
   /** Asks callers to delay new requests. @param id identifies the pause; `undefined` ends it */
@@ -253,9 +251,15 @@ export class ManagedContainer {
         : [
             ...missingLabelWarnings(container),
             ...spoofingWarnings(container),
-            ...unlistedPortWarnings(membership?.local?.instance.ports ?? [], this.#openPorts),
+            ...portWarnings(
+              container,
+              membership?.local?.instance.ports ?? [],
+              membership?.findsPorts === true,
+              this.ports.open,
+            ),
             ...(membership
               ? memberWarnings(container, membership.local?.instance.ports ?? [], {
+                  listedCount: membership.listedPorts.length,
                   gateway: config().docker.gateway,
                   isSecured,
                 })

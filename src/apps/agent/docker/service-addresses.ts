@@ -1,9 +1,10 @@
 import type { Socket } from "node:net";
+import { resetSocket } from "../../../proxy/connections/reset-socket.ts";
 import type { DataPlane } from "../../../proxy/data-plane.ts";
 import { SERVICE_WAIT_MS } from "../../../proxy/request/request-path.ts";
 import { createRefusalLogger } from "../../../proxy/tcp/tcp-listener.ts";
-import { MESH_DOMAIN } from "../../../routing/core/match.ts";
-import { applicationPorts } from "../../../routing/core/port-choice.ts";
+import { applicationPorts, isContainer } from "../../../routing/core/port-choice.ts";
+import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { hash64 } from "../../../shared/core/hash.ts";
 import type { Port } from "../../../shared/core/instance.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
@@ -14,6 +15,7 @@ import type { Clock } from "../../../shared/timing/clock.ts";
 import { RetriedSave } from "../../../shared/timing/retried-save.ts";
 import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 import type { ServicePortManager } from "../application/service-ports.ts";
+import { type CallTarget, meshHostOf } from "./container-calls.ts";
 import type { Redirect } from "./core/bridge-rules.ts";
 import { type BridgeSubnet, findServiceAddress } from "./core/subnet.ts";
 import type { HostNetwork } from "./io/host-network.ts";
@@ -39,19 +41,24 @@ export interface ServiceAddressOptions {
   readonly file: AddressFile;
   /** Returns the ports of each local container of the service. */
   localPortsOf(service: ServiceKey): readonly (readonly Port[])[];
-  /** Receives a connection, with the mesh name and port that the container has called. */
-  accept(socket: Socket, host: string, refused: (why: string) => void): void;
+  accept(socket: Socket, called: CallTarget, refused: (why: string) => void): void;
+}
+
+interface PortListener extends Redirect {
+  /** A listener that is not in use refuses connections. Without its rule, Docker's published ports would take them. */
+  setInUse(isInUse: boolean): Promise<void>;
+  stop(): Promise<void>;
 }
 
 interface Assignment {
   readonly address: string;
   /** The listeners by called port. Node cannot read a redirected connection's original port, so the listener implies it. */
-  readonly listeners: Map<number | undefined, Redirect & { stop(): Promise<void> }>;
+  readonly listeners: Map<number | undefined, PortListener>;
   readonly work: SerialQueue;
   readonly unfollow: (() => void) | undefined;
   existedAtMs: number;
-  /** The number of listeners whose rules have been installed. */
-  redirectedCount: number;
+  /** Whether the rules of all listeners have been installed. */
+  isRedirected: boolean;
 }
 
 /** Gives each called service a persistent address on the bridge, and accepts the connections to that address. */
@@ -120,6 +127,13 @@ export class ServiceAddresses {
     );
   }
 
+  /** Call after the local containers have changed. Never rejects. */
+  async reviewPorts(): Promise<void> {
+    await Promise.allSettled(
+      Array.from(this.#assigned, ([key, assignment]) => this.#openListeners(key, assignment)),
+    );
+  }
+
   async stop(): Promise<void> {
     this.#isStopped = true;
     await Promise.all([this.#saver.stop(), ...Array.from(this.#assigned.values(), release)]);
@@ -169,7 +183,7 @@ export class ServiceAddresses {
       work: new SerialQueue(),
       unfollow,
       existedAtMs: clock.nowMs(),
-      redirectedCount: 0,
+      isRedirected: false,
     };
     this.#assigned.set(key, assignment);
     return assignment;
@@ -179,71 +193,115 @@ export class ServiceAddresses {
     const { listeners, work } = assignment;
     return work
       .run(async () => {
-        const missing = [undefined, ...this.#distinctPorts(key)]
-          .filter((port) => !listeners.has(port))
-          .slice(0, MAX_LISTENERS - listeners.size);
         if (this.#isStopped) return;
-        for (const port of missing) await this.#listen(key, assignment, port);
-        if (assignment.redirectedCount === listeners.size) return;
-        await this.#redirect();
-        assignment.redirectedCount = listeners.size;
+        const wanted = [undefined, ...this.#distinctPorts(key)];
+        const missing = wanted.filter((port) => !listeners.has(port));
+        if (listeners.size + missing.length > MAX_LISTENERS)
+          await this.#closeOthers(assignment, wanted);
+        for (const port of missing.slice(0, MAX_LISTENERS - listeners.size)) {
+          listeners.set(port, await this.#listen(key, assignment, port));
+          assignment.isRedirected = false;
+        }
+        if (!assignment.isRedirected) await this.#redirect();
+        assignment.isRedirected = true;
+        await listeners.get(undefined)?.setInUse(this.#takesAnyPort(key));
       })
       .catch((error: unknown) => this.#fail(error));
   }
 
-  /** Returns the port numbers that select among an instance's ports. An instance with one port is reached at any number. */
+  /** Makes room, because each container can bring ports that the kernel has chosen at random. */
+  async #closeOthers(
+    { listeners }: Assignment,
+    wanted: readonly (number | undefined)[],
+  ): Promise<void> {
+    const unused = [...listeners.values()].filter(({ port }) => !wanted.includes(port));
+    for (const { port } of unused) listeners.delete(port);
+    try {
+      await this.#redirect();
+    } finally {
+      await Promise.all(unused.map(({ stop }) => stop()));
+    }
+  }
+
+  /** Includes the instances that a deploy is replacing, because a held call must reach the right port of the replacement. */
+  #endpointsOf(key: ServiceKey): Endpoint[] {
+    const entry = this.#options.plane.table.entry(key);
+    return entry ? [...entry.set.endpoints(), ...entry.upstream.restarts.awaited] : [];
+  }
+
+  /** Returns the port numbers that select an instance's port. An instance with one port needs none, unless it is a container. */
   #distinctPorts(key: ServiceKey): Set<number> {
-    const { plane, localPortsOf } = this.#options;
-    const local = localPortsOf(key).map((ports) => ports.map(({ port }) => port));
-    const entry = plane.table.entry(key);
-    // A call that is held during a deploy must reach the right port of the replacement.
-    const endpoints = entry ? [...entry.set.endpoints(), ...entry.upstream.restarts.awaited] : [];
-    const registered = endpoints.map(applicationPorts);
+    const local = this.#options.localPortsOf(key).flatMap((ports) => ports.map(({ port }) => port));
+    const registered = this.#endpointsOf(key)
+      .filter((one) => one.ports.length > 1 || isContainer(one))
+      .flatMap(applicationPorts);
     // The numbers come from the metadata of other hosts, and one invalid number would make nft reject all rules.
     return new Set(
-      [...local, ...registered]
-        .filter((ports) => ports.length > 1)
-        .flat()
-        .filter((port) => Number.isInteger(port) && port > 0 && port <= 65_535),
+      [...local, ...registered].filter(
+        (port) => Number.isInteger(port) && port > 0 && port <= 65_535,
+      ),
     );
+  }
+
+  /** Whether a call to any other number may have a destination. Containers refuse it, as they do without the mesh. */
+  #takesAnyPort(key: ServiceKey): boolean {
+    const { plane, localPortsOf } = this.#options;
+    const [other] = plane.table.entry(key)?.upstream.rules?.others ?? [];
+    const endpoints = this.#endpointsOf(key);
+    if (other !== undefined || !endpoints.every(isContainer)) return true;
+    return endpoints.length === 0 && localPortsOf(key).length === 0;
   }
 
   async #listen(
     key: ServiceKey,
     { address, listeners }: Assignment,
     port: number | undefined,
-  ): Promise<void> {
+  ): Promise<PortListener> {
     const { log, servicePorts, localPortsOf, accept } = this.#options;
-    const { namespace, service } = splitServiceKey(key);
-    const host = `${service}.${namespace}.${MESH_DOMAIN}${port === undefined ? "" : `:${port}`}`;
-    const refused = createRefusalLogger(log, address, host);
+    const called = { service: key, port };
+    const refused = createRefusalLogger(log, address, meshHostOf(called));
     const options = { name: `calls to ${key}`, flag: "--docker", mayMove: true };
-    const listener = await listen(
-      `${address}:${FIRST_LISTEN_PORT + listeners.size}`,
-      options,
-      (socket) => accept(socket, host, refused),
-    );
+    // A listener that refuses connections has released its port, but still has its rule.
+    const taken = new Set(Array.from(listeners.values(), (one) => one.listen));
+    let free = FIRST_LISTEN_PORT;
+    while (taken.has(`${address}:${free}`)) free++;
+    const sockets = new Set<Socket>();
+    const listener = await listen(`${address}:${free}`, options, (socket) => {
+      if (port === undefined) sockets.add(socket.once("close", () => sockets.delete(socket)));
+      accept(socket, called, refused);
+    });
     const isTcp = (): boolean => {
       const ports = localPortsOf(key)
         .flat()
         .filter((one) => (port ?? one.port) === one.port);
       return ports.length > 0 && ports.every(({ protocol }) => protocol === "tcp");
     };
-    const unfollow = servicePorts.follow({
-      address: listener.bound,
-      service: key,
-      destination: { calledPort: port },
-      get isTcp() {
-        return isTcp();
-      },
-      waitsForEndpoints: true,
-      setAccepting: listener.setAccepting,
-    });
+    const follow = (): (() => void) =>
+      servicePorts.follow({
+        address: listener.bound,
+        service: key,
+        destination: { calledPort: port, exactFor: key },
+        get isTcp() {
+          return isTcp();
+        },
+        waitsForEndpoints: true,
+        setAccepting: listener.setAccepting,
+      });
+    let unfollow = port === undefined ? undefined : follow();
+    let isUsed = port === undefined ? undefined : true;
+    const setInUse = async (isInUse: boolean): Promise<void> => {
+      if (isInUse === isUsed) return;
+      unfollow?.();
+      await listener.setAccepting(isInUse);
+      [isUsed, unfollow] = [isInUse, isInUse ? follow() : undefined];
+      // These connections can reach no container, but their clients' next connections may.
+      if (!isInUse) for (const socket of sockets) resetSocket(socket);
+    };
     const stop = (): Promise<void> => {
-      unfollow();
+      unfollow?.();
       return listener.stop();
     };
-    listeners.set(port, { address, port, listen: listener.bound, stop });
+    return { address, port, listen: listener.bound, setInUse, stop };
   }
 
   #redirect(): Promise<void> {

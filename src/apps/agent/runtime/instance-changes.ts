@@ -7,7 +7,7 @@ import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 export interface InstanceChanges {
   /** Instances that need a new registration, because they are new or their address changed. */
   readonly started: readonly InboundInstance[];
-  /** Instances that keep their registration, but whose labels or health check changed. */
+  /** Instances that keep their registration, but whose labels or health check changed, or that have gained ports. */
   readonly updated: readonly InboundInstance[];
   readonly removed: readonly InboundInstance[];
 }
@@ -27,7 +27,9 @@ export function diffInstances(
   const changed = wanted.filter((local) => !isDeepStrictEqual(before.get(local.key), local));
   const isSameProcess = (local: InboundInstance): boolean => {
     const old = before.get(local.key);
-    return old !== undefined && isDeepStrictEqual(processOf(old), processOf(local));
+    if (old === undefined) return false;
+    const kept = local.gainsPorts ? old.instance.ports.length : undefined;
+    return isDeepStrictEqual(processOf(old), processOf(local, kept));
   };
   return {
     started: changed.filter((local) => !isSameProcess(local)),
@@ -36,10 +38,13 @@ export function diffInstances(
   };
 }
 
-/** Returns the fields whose change needs a new registration. The mTLS label is one, because it affects the listener. */
-function processOf(local: InboundInstance): unknown {
+/**
+ * Returns the fields whose change needs a new registration. The mTLS label is one, because it affects the listener.
+ * @param portCount how many ports count. Default: all.
+ */
+function processOf(local: InboundInstance, portCount?: number): unknown {
   return {
-    ...withLabelsOf(local, NO_LABELS),
+    ...withLabelsOf(local, { ...NO_LABELS, ports: local.instance.ports.slice(0, portCount) }),
     probe: local.probe !== undefined,
     speaksMeshTls: speaksMeshTls(local.instance),
   };

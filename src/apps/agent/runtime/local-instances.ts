@@ -11,7 +11,7 @@ import type { RegistrationView } from "../../../client/local-registration.ts";
 import type { DataPlane } from "../../../proxy/data-plane.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import type { InboundListenerSpec } from "../../../proxy/inbound-listener-spec.ts";
-import { InboundPorts } from "../../../proxy/inbound-ports.ts";
+import { type InboundPort, InboundPorts } from "../../../proxy/inbound-ports.ts";
 import type { InboundPathOptions, OpenRequest } from "../../../proxy/request/inbound-path.ts";
 import { NOT_HTTP_LABEL, withAgentLabels } from "../../../shared/core/agent-labels.ts";
 import { BoundedMap } from "../../../shared/core/bounded-map.ts";
@@ -72,7 +72,7 @@ export interface InstanceDependencies extends DrainDependencies, SetupCheckDepen
 interface ServedInstance {
   configured: InboundInstance;
   /** The instance after its inbound address was resolved. */
-  readonly placed: InboundInstance;
+  placed: InboundInstance;
   readonly ports: InboundPorts;
   readonly listeners: ListenerSet;
   readonly review: InstanceSetupChecker;
@@ -176,6 +176,7 @@ export class LocalInstances {
     }
     const added: ServedInstance[] = [];
     for (const local of started) added.push(await this.#prepareInstance(local, change));
+    for (const local of updated) this.#prepareGainedPorts(local, change);
     change.onCommit(() => {
       for (const key of leaving) this.#current.get(key)?.review.stop();
       for (const { key } of removed) this.#current.delete(key);
@@ -297,17 +298,11 @@ export class LocalInstances {
     const listeners: ListenerSet = new ListenerSet(() =>
       served.hasExited ? EXITED_GRACE_MS : this.#config().closeTimeout,
     );
-    const specs = ports.listeners.map((spec, index) => ({
-      key: String(index),
-      address: spec.listen,
-      mayMove: spec.mayMove ?? false,
-      inboundOf: spec.service,
-      open: (listen: string, bind: BindOptions) =>
-        this.#deps.openInbound({ ...spec, listen }, bind),
-    }));
-    listeners.prepare(specs, change);
+    this.#prepareListeners(listeners, ports.listeners, change);
     const reviewed: CheckedInstance = {
-      placed,
+      get placed() {
+        return served.placed;
+      },
       enforcesRules: () => this.#plane.security?.gateOf(serviceOf(placed)).enforcesRules === true,
       hasServed: (index) =>
         (ports.listeners[index]?.handler.counter.requests.totals.success ?? 0) > 0,
@@ -323,6 +318,30 @@ export class LocalInstances {
       review: new InstanceSetupChecker(reviewed, this.#deps),
     };
     return served;
+  }
+
+  #prepareGainedPorts({ key, instance: { ports } }: InboundInstance, change: ConfigChange): void {
+    const served = this.#current.get(key);
+    if (served === undefined || served.placed.instance.ports.length === ports.length) return;
+    const placed = { ...served.placed, instance: { ...served.placed.instance, ports } };
+    const all = served.ports.listenersFor(placed);
+    this.#prepareListeners(served.listeners, all, change);
+    change.onCommit(() => {
+      served.placed = placed;
+      served.ports.extend(placed, all);
+    });
+  }
+
+  #prepareListeners(set: ListenerSet, ports: readonly InboundPort[], change: ConfigChange): void {
+    const specs = ports.map((spec, index) => ({
+      key: String(index),
+      address: spec.listen,
+      mayMove: spec.mayMove ?? false,
+      inboundOf: spec.service,
+      open: (listen: string, bind: BindOptions) =>
+        this.#deps.openInbound({ ...spec, listen }, bind),
+    }));
+    set.prepare(specs, change);
   }
 
   #rememberPorts({ ports, listeners }: ServedInstance): void {
@@ -353,6 +372,8 @@ export class LocalInstances {
   #relabel({
     configured: { key, instance, defaults },
     placed,
+    ports,
+    listeners,
     review,
     pauseId,
   }: ServedInstance): void {
@@ -365,7 +386,10 @@ export class LocalInstances {
       [NOT_HTTP_LABEL]: mismatch && describeMismatch(mismatch),
       [PAUSE_LABEL]: pauseId,
     });
-    this.#plane.relabel(key, { defaults, instance: { ...instance, metadata } });
+    const registered = placed.gainsPorts
+      ? ports.instanceToRegister([...listeners.addresses.values()]).instance.ports
+      : undefined;
+    this.#plane.relabel(key, { defaults, instance: { ...instance, metadata }, ports: registered });
   }
 
   /**

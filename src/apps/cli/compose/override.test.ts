@@ -56,45 +56,50 @@ const env = (environment: object): object => ({ environment });
 
 test.each<[object, object, string]>([
   [{}, {}, "none"],
-  [WEB, {}, "80 http1 SIGCONT"],
-  [{ expose: ["81-82"], ports: [{ target: 443 }] }, {}, "81,82,443 tcp"],
-  [{ image: "app" }, {}, "8000 http1 SIGCONT"],
-  [{ image: "app", entrypoint: ["serve"] }, {}, "8000 tcp"],
+  [WEB, {}, "80,auto http1 SIGCONT"],
+  [{ expose: ["81-82"], ports: [{ target: 443 }] }, {}, "81,82,443,auto tcp"],
+  [{ image: "app" }, {}, "8000,auto http1 SIGCONT"],
+  [{ image: "app", entrypoint: ["serve"] }, {}, "8000,auto tcp"],
   [{ image: "app", ...runs("celery worker") }, { image: "app" }, "none"],
-  [{ image: "app", ...runs("uvicorn --port 9001") }, {}, "9001,8000 http1,tcp"],
-  [{ image: "caddy" }, {}, "80,443 http1,tcp"],
-  [{ image: "checked" }, {}, "81 http1 SIGCONT"],
-  [{ image: "rabbitmq" }, {}, "5672,4369 tcp"],
-  [{ image: "custom" }, {}, "5432 tcp"],
-  [{ image: "a:5000/postgres:16", ...env({ PGPORT: "5433" }) }, {}, "5433,5432 tcp"],
-  [{ image: "mariadb", ...env({ PORT: "80" }) }, {}, "3306 tcp"],
-  [{ image: "redis", command: ["--port", "6380"] }, {}, "6380,6379 tcp"],
-  [{ image: "redis", ...runs("redis-sentinel a.conf") }, {}, "26379 tcp"],
-  [{ image: "mongo", ...runs("mongosh -p 4711") }, {}, "27017 tcp"],
+  [{ image: "app", ...runs("uvicorn --port 9001") }, {}, "9001,8000,auto http1,tcp"],
+  [{ image: "caddy" }, {}, "80,443,auto http1,tcp"],
+  [{ image: "checked" }, {}, "81,auto http1 SIGCONT"],
+  [{ image: "rabbitmq" }, {}, "5672,4369,auto tcp"],
+  [{ image: "custom" }, {}, "5432,auto tcp"],
+  [{ image: "a:5000/postgres:16", ...env({ PGPORT: "5433" }) }, {}, "5433,5432,auto tcp"],
+  [{ image: "mariadb", ...env({ PORT: "80" }) }, {}, "3306,auto tcp"],
+  [{ image: "redis", command: ["--port", "6380"] }, {}, "6380,6379,auto tcp"],
+  [{ image: "redis", ...runs("redis-sentinel a.conf") }, {}, "26379,auto tcp"],
+  [{ image: "mongo", ...runs("mongosh -p 4711") }, {}, "27017,auto tcp"],
   [{ image: "postgres-exporter" }, {}, "none"],
-  [{ image: "php:8-fpm" }, {}, "9000 tcp"],
-  [{ image: "minio/minio" }, env({ S3: "http://a:9000" }), "9000 tcp"],
-  [runs("wait --port 5432 && gunicorn --bind 0.0.0.0:81"), {}, "81 http1 SIGCONT"],
+  [{ image: "php:8-fpm" }, {}, "9000,auto tcp"],
+  [{ image: "minio/minio" }, env({ S3: "http://a:9000" }), "9000,auto tcp"],
+  [runs("wait --port 5432 && gunicorn --bind 0.0.0.0:81"), {}, "81,auto http1 SIGCONT"],
   [runs("gunicorn --bind 127.0.0.1:81"), {}, "none"],
-  [runs("gunicorn --certfile c -b :81"), {}, "81 tcp"],
+  [runs("gunicorn --certfile c -b :81"), {}, "81,auto tcp"],
   [{ ports: [{ target: 9229 }] }, {}, "none"],
   [{ healthcheck: { test: ["http://localhost:81"] } }, {}, "none"],
-  [env({ PORT: "81" }), {}, "81 tcp"],
+  [env({ PORT: "81" }), {}, "81,auto tcp"],
   [env({ PORT: "81" }), env({ PORT: "81" }), "none"],
-  [{ container_name: "c" }, env({ X: "http://c:81/x" }), "81 http1 SIGCONT"],
-  [{}, { links: ["a:c"], ...runs("curl http://c:81") }, "81 http1 SIGCONT"],
+  [{ container_name: "c" }, env({ X: "http://c:81/x" }), "81,auto http1 SIGCONT"],
+  [{}, { links: ["a:c"], ...runs("curl http://c:81") }, "81,auto http1 SIGCONT"],
   [{}, env({ X: "http://a" }), "none"],
-  [{}, env({ X: "https://a:81" }), "81 tcp"],
-  [{}, env({ GRPC_URL: "http://a:81" }), "81 tcp"],
-  [{ expose: ["8025"] }, env({ MAIL_HOST: "a", MAIL_PORT: "1025" }), "1025,8025 tcp"],
+  [{}, env({ X: "https://a:81" }), "81,auto tcp"],
+  [{}, env({ GRPC_URL: "http://a:81" }), "81,auto tcp"],
+  [{ expose: ["8025"] }, env({ MAIL_HOST: "a", MAIL_PORT: "1025" }), "1025,8025,auto tcp"],
   [{}, env({ URL: "http://a:4711@c", LOGIN: "a:4711", X: "http://a.org:81", Y: null }), "none"],
-  [{ labels: { "traefik.http.services.a.loadBalancer.server.port": "81" } }, {}, "81 tcp"],
+  [{ labels: { "traefik.http.services.a.loadBalancer.server.port": "81" } }, {}, "81,auto tcp"],
   [{ expose: ["80", "81/udp"] }, {}, "none"],
   [WEB, env({ X: "udp://a:81" }), "none"],
 ])("the service %j beside %j gets: %s", async (a, b, expected) => {
   const { labels, stop_signal } = (await generate({ a, b })).written.a;
   const words = [labels["weir.mesh/port"], labels["weir.mesh/protocol"], stop_signal];
   expect(words.join(" ").trim()).toBe(expected);
+});
+
+test("a service without a known port lets the agent find its ports if it loses its networks", async () => {
+  const { written } = await generate({ a: {} }, { isMeshOnly: true });
+  expect(written.a.labels["weir.mesh/port"]).toBe("auto");
 });
 
 test.each<[string, object]>([

@@ -1,3 +1,4 @@
+import { AUTO_PORTS } from "../../agent/docker/core/open-ports.ts";
 import type { Finding } from "./core/findings.ts";
 import type { Member, Plan } from "./core/plan.ts";
 import type { Destination } from "./destination.ts";
@@ -13,7 +14,7 @@ export function reportLines(
     return isAll ? "All joined services" : services.join(", ");
   };
   return [
-    `${members.length} of ${project.services.length} services join the mesh. Check that weir.mesh/port lists every port that containers call:`,
+    `${members.length} of ${project.services.length} services join the mesh. With auto, every other TCP port that a container opens joins too:`,
     ...members.map((member) => `  ${member.label.padEnd(width)}  ${portsOf(member)}`),
     "",
     ...findings.map((finding) => `- ${subjectOf(finding)}: ${finding.message}`),
@@ -22,6 +23,7 @@ export function reportLines(
   ];
 }
 
-function portsOf({ ports }: Member): string {
-  return ports.map(({ port, protocol }) => `${port} ${protocol}`).join(", ") || "none";
+function portsOf({ ports, findsPorts }: Member): string {
+  const listed = ports.map(({ port, protocol }) => `${port} ${protocol}`);
+  return [...listed, ...(findsPorts ? [AUTO_PORTS] : [])].join(", ") || "none";
 }

@@ -1,6 +1,8 @@
 import { MESH_DOMAIN } from "../../../../routing/core/match.ts";
 import type { Port } from "../../../../shared/core/instance.ts";
+import { MAX_PORTS } from "../../../../shared/core/validate-instance.ts";
 import { type Container, LABEL_PREFIX, ndotsOf, SIGNAL } from "./container.ts";
+import { AUTO_PORTS, FIRST_EPHEMERAL_PORT, type OpenPorts } from "./open-ports.ts";
 import { NETWORK_NAME } from "./subnet.ts";
 
 /** Finds labels that the agent never sees, such as those with a misspelt prefix or under Compose's `deploy`. */
@@ -31,20 +33,51 @@ export function spoofingWarnings({
   );
 }
 
-/** @param open the ports on which the container listens, such as `80` and `8125/udp` */
-export function unlistedPortWarnings(listed: readonly Port[], open: readonly string[]): string[] {
-  const unlisted = open.filter((one) => !listed.some(({ port }) => String(port) === one));
-  if (listed.length === 0 || unlisted.length === 0) return [];
-  return [
-    `it also listens on ${unlisted.join(", ")}, but calls to its name reach only the ports in ${LABEL_PREFIX}port; if containers call another TCP port, add it there, and for UDP write none`,
-  ];
+/** Returns the reasons for which calls to the container's open ports are refused, unless its label may mean that. */
+export function portWarnings(
+  { labels, pid }: Container,
+  registered: readonly Port[],
+  findsPorts: boolean,
+  { tcp, udp }: OpenPorts,
+): string[] {
+  const label = `${LABEL_PREFIX}port`;
+  if (findsPorts && "port" in labels && pid === 0)
+    return [
+      `the agent cannot see its process, so ${AUTO_PORTS} finds no ports; give the agent's container pid: host, or list the ports in ${label}`,
+    ];
+  if (registered.length === 0) return [];
+  const isRegistered = (number: number): boolean => registered.some(({ port }) => port === number);
+  const others = tcp
+    .filter((port) => !isRegistered(port) && port < FIRST_EPHEMERAL_PORT)
+    .join(", ");
+  const warnings: string[] = [];
+  if (others !== "" && findsPorts)
+    warnings.push(
+      `it also listens on ${others}, but Weir registers at most ${MAX_PORTS} ports; list the ports that containers call in ${label}`,
+    );
+  else if (others !== "" && !tcp.some(isRegistered))
+    warnings.push(
+      `it listens only on ${others}, which ${label} excludes; correct the label, or end it with ,${AUTO_PORTS}`,
+    );
+  if (udp.length > 0)
+    warnings.push(
+      `it listens for UDP on ${udp.join(", ")}, which Weir does not carry; if containers call it there, set ${label} to none`,
+    );
+  return warnings;
+}
+
+interface MemberContext {
+  readonly gateway: string;
+  readonly isSecured: boolean;
+  /** How many of the ports the label or the image names. Default: all. */
+  readonly listedCount?: number;
 }
 
 /** Returns the settings with which a container that has joined would lose requests or bypass the mesh. */
 export function memberWarnings(
   { dnsServers, dnsSearch, dnsOptions, stopSignal, publishedPorts, pid }: Container,
   ports: readonly Port[],
-  { gateway, isSecured }: { readonly gateway: string; readonly isSecured: boolean },
+  { gateway, isSecured, listedCount }: MemberContext,
 ): string[] {
   const warnings: string[] = [];
   if (dnsServers[0] !== gateway)
@@ -59,7 +92,8 @@ export function memberWarnings(
     warnings.push(
       `its calls to service names without .${MESH_DOMAIN} can miss the agent; set dns_search: ${MESH_DOMAIN} and dns_opt: ["ndots:1"]`,
     );
-  const isHttp = ports.length > 0 && ports.every(({ protocol }) => protocol !== "tcp");
+  const listed = ports.slice(0, listedCount);
+  const isHttp = listed.length > 0 && listed.every(({ protocol }) => protocol !== "tcp");
   if (isHttp && stopSignal !== SIGNAL.cont)
     warnings.push(
       "it gets its stop signal before it is drained, so a deploy can lose requests; set stop_signal: SIGCONT",

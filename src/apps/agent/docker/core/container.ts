@@ -65,6 +65,11 @@ export interface Container {
   readonly graceMs: number;
 }
 
+/** Whether the agent follows the container, and sends the stop signal that SIGCONT replaces. */
+export function isManaged({ isOnBridge, sharesBridgeAddress, labels }: Container): boolean {
+  return isOnBridge || sharesBridgeAddress || Object.keys(labels).length > 0;
+}
+
 /** Returns the container's addresses on all networks. */
 export function addressesOf({ state, address, otherNetworks }: Container): string[] {
   const all = [address, ...otherNetworks.map((one) => one.address)];

@@ -13,6 +13,7 @@ export interface KnownContainer {
     | {
         readonly service: ServiceKey;
         readonly isShared: boolean;
+        readonly findsPorts?: boolean;
         readonly local: { readonly instance: Pick<Instance, "id" | "ports"> } | undefined;
       }
     | undefined;

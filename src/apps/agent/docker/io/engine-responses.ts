@@ -91,6 +91,26 @@ export const containerSchema = z.object({
   NetworkSettings: networkSettings,
 });
 
+/** What the agent reads about its own container and the stop guard's. The guard inherits all of this `HostConfig`. */
+export const setupSchema = z.object({
+  Id: z.string(),
+  Image: z.string(),
+  State: z.object({ Running: z.boolean() }),
+  Config: z.object({ Labels: textMap, User: z.string().nullish() }),
+  HostConfig: z.object({
+    PidMode: z.string().nullish(),
+    UsernsMode: z.string().nullish(),
+    CpuShares: z.number().nullish(),
+    GroupAdd: texts,
+    SecurityOpt: texts,
+  }),
+  Mounts: z
+    .array(z.object({ Type: z.string(), Source: z.string(), Destination: z.string() }))
+    .nullish(),
+});
+
+export type ContainerSetup = z.infer<typeof setupSchema>;
+
 export const imageSchema = z
   .object({
     Config: z.object({ Labels: textMap, StopSignal: z.string().nullish() }).nullish(),

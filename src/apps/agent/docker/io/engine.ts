@@ -9,6 +9,7 @@ import { request } from "../../../../shared/http/node-http.ts";
 import type { Container, ContainerImage, ListedContainer } from "../core/container.ts";
 import { BRIDGE_NAME, type BridgeSubnet, NETWORK_NAME } from "../core/subnet.ts";
 import {
+  type ContainerSetup,
   containerListSchema,
   containerSchema,
   type EngineEvent,
@@ -17,6 +18,7 @@ import {
   type NetworkKind,
   networkOwner,
   networkSchema,
+  setupSchema,
   toContainer,
   toListedContainer,
   toNetworkKind,
@@ -124,6 +126,10 @@ export class DockerEngine {
         );
   }
 
+  async hasNetwork(): Promise<boolean> {
+    return (await this.#read(`/networks/${NETWORK_NAME}`, networkSchema)) !== undefined;
+  }
+
   /** Returns the state of every container by id, and forgets the images that no container uses. */
   async list(): Promise<Map<string, ListedContainer>> {
     const unused = new Set(this.#images.keys());
@@ -150,6 +156,26 @@ export class DockerEngine {
   /** Sends a signal, unless the container is gone (404) or has exited (409). */
   async signal(id: string, signal: number): Promise<void> {
     await this.#send("POST", `${this.#prefix}/containers/${id}/kill?signal=${signal}`, [404, 409]);
+  }
+
+  /** @returns `undefined` if no container has this name or id */
+  readSetup(name: string): Promise<ContainerSetup | undefined> {
+    return this.#read(`/containers/${name}/json`, setupSchema);
+  }
+
+  async create(name: string, settings: object): Promise<void> {
+    const path = `${this.#prefix}/containers/create?name=${name}`;
+    await this.#send("POST", path, [], JSON.stringify(settings));
+  }
+
+  /** Starts a container, unless it is running (304). */
+  async start(name: string): Promise<void> {
+    await this.#send("POST", `${this.#prefix}/containers/${name}/start`, [304]);
+  }
+
+  /** Kills and removes a container with its anonymous volumes, unless it is gone (404). */
+  async remove(id: string): Promise<void> {
+    await this.#send("DELETE", `${this.#prefix}/containers/${id}?force=true&v=true`, [404]);
   }
 
   /** Streams the events since a wall-clock time, until `signal` aborts or Docker ends the stream. */

@@ -1,13 +1,12 @@
 import { readFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { addressesOf, type Container } from "../core/container.ts";
+import { FIRST_EPHEMERAL_PORT, NO_OPEN_PORTS, type OpenPorts } from "../core/open-ports.ts";
 
 /** A socket's local address, port and state, in hexadecimal. Addresses are in the byte order of the host. Source: proc_net(5). */
 const SOCKET_ROW = /^ *\d+: (\w+):(\w+) \S+ (\w+)/gm;
 const LOOPBACK = /7F$|^0{24}01000000$/;
 const STATE = { listening: "0A", unconnected: "07" };
-
-/** No caller knows a port that the kernel has chosen. */
-const FIRST_EPHEMERAL_PORT = 32_768;
 
 /** What the kernel tells about containers without Docker. Their processes are visible only in the host's PID namespace. */
 export class HostProcesses {
@@ -32,22 +31,33 @@ export class HostProcesses {
     );
   }
 
+  /** Returns the id of the container in which this process runs. Docker mounts the host name from a folder with that id. */
+  ownContainerId(): string | undefined {
+    return /\/([0-9a-f]{64})\/hostname \/etc\/hostname /.exec(this.#read("self/mountinfo"))?.[1];
+  }
+
   /** Returns the host's ends of the containers' interfaces. Docker creates one with a random name at each start. */
   interfaces(): string[] {
     return this.#read("self/net/dev").match(/\bveth\w+(?=:)/g) ?? [];
   }
 
-  /** Returns the ports on which other containers could call the container, such as `80` and `8125/udp`. */
-  openPorts(container: Container): string[] {
-    const portsIn = (table: string, state: string): number[] =>
-      [table, `${table}6`]
-        .flatMap((name) => [...this.#read(`${container.pid}/net/${name}`).matchAll(SOCKET_ROW)])
+  /** Returns the ports on which other containers could call the container, in ascending order. */
+  async openPorts(container: Container): Promise<OpenPorts> {
+    const read = (table: string): Promise<string> =>
+      readFile(`${this.#root}/${container.pid}/net/${table}`, "latin1").catch(() => "");
+    const portsIn = async (table: string, state: string): Promise<number[]> => {
+      const ports = [...`${await read(table)}${await read(`${table}6`)}`.matchAll(SOCKET_ROW)]
         .filter(([, address = "", , found]) => found === state && !LOOPBACK.test(address))
-        .map(([, , port = ""]) => Number.parseInt(port, 16))
-        .filter((port) => port < FIRST_EPHEMERAL_PORT);
-    if (!this.isVisible(container)) return [];
-    const udp = portsIn("udp", STATE.unconnected).map((port) => `${port}/udp`);
-    return [...new Set([...portsIn("tcp", STATE.listening).map(String), ...udp])];
+        .map(([, , port = ""]) => Number.parseInt(port, 16));
+      return [...new Set(ports)].sort((a, b) => a - b);
+    };
+    if (!this.isVisible(container)) return NO_OPEN_PORTS;
+    const tcp = await portsIn("tcp", STATE.listening);
+    // The sockets of UDP clients look like those of servers.
+    const udp = (await portsIn("udp", STATE.unconnected)).filter(
+      (port) => port < FIRST_EPHEMERAL_PORT,
+    );
+    return { tcp, udp };
   }
 
   /** @returns whether the signal was sent */

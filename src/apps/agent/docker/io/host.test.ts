@@ -35,7 +35,7 @@ test.each(["../run/resolv.conf", "/var/run/resolv.conf"])(
   },
 );
 
-test("the open ports omit loopback, established connections and the UDP sockets of clients", () => {
+test("the open ports omit loopback, established connections and the UDP sockets of clients", async () => {
   const [proc, container] = [new FakeProc(), aContainer({ pid: 7 })];
   proc.setProcess(7, container.id, container.address);
   proc.setSockets(7, "tcp", "00000000:0050 0:0 0A", "0B00007F:9000 0:0 0A", "0200570A:0051 0:0 01");
@@ -43,10 +43,15 @@ test("the open ports omit loopback, established connections and the UDP sockets 
     7,
     "tcp6",
     `${"0".repeat(32)}:0052 0:0 0A`,
+    `${"0".repeat(32)}:C383 0:0 0A`,
     `${"0".repeat(24)}01000000:0053 0:0 0A`,
+    `${"0".repeat(16)}FFFF00000100007F:0054 0:0 0A`,
   );
   proc.setSockets(7, "udp", "00000000:1FBD 0:0 07", "00000000:9000 0:0 07");
-  expect(new HostProcesses(proc.root).openPorts(container)).toEqual(["80", "82", "8125/udp"]);
+  expect(await new HostProcesses(proc.root).openPorts(container)).toEqual({
+    tcp: [80, 82, 50_051],
+    udp: [8125],
+  });
 });
 
 test("a firewall is reported from its first drops until calls pass again", async () => {

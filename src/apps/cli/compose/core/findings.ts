@@ -79,7 +79,9 @@ function portRules({ host, isMeshOnly }: Plan): Rule[] {
     [
       "port-unknown",
       ({ whyNone }) => whyNone === "unknown",
-      `No port was found, so incoming calls ${isMeshOnly ? "fail without a shared network" : "bypass the mesh"}. For a server, replace "weir.mesh/port: none" with all its ports, and add "weir.mesh/protocol: tcp" unless they are HTTP.`,
+      isMeshOnly
+        ? "No port was found, so the agent registers the ports that the container opens as tcp. For an HTTP server, put its port before auto in weir.mesh/port."
+        : 'No port was found, so incoming calls bypass the mesh. For a server, replace "weir.mesh/port: none" with its ports, and add "weir.mesh/protocol: tcp" unless they are HTTP.',
     ],
     [
       "udp-ports",
@@ -224,6 +226,6 @@ const BEHAVIOUR_RULES: readonly Rule[] = [
   [
     "stop-signal",
     ({ drainsBeforeStop }) => drainsBeforeStop,
-    '"stop_signal: SIGCONT" lets the agent drain a container and then send the real signal. While the agent is down, Docker kills the container after its grace period instead. Remove the line where a clean exit matters more.',
+    '"stop_signal: SIGCONT" lets the agent drain a container and then send the real signal. While the agent is down, its container weir-stop-guard sends that signal.',
   ],
 ];

@@ -1,5 +1,6 @@
 import { MESH_DOMAIN } from "../../../../routing/core/match.ts";
 import { LABEL_PREFIX, ndotsOf } from "../../../agent/docker/core/container.ts";
+import { AUTO_PORTS } from "../../../agent/docker/core/open-ports.ts";
 import { NETWORK_NAME } from "../../../agent/docker/core/subnet.ts";
 import type { Member, Plan } from "./plan.ts";
 import { TRAEFIK_NETWORK_LABEL } from "./traefik.ts";
@@ -48,13 +49,19 @@ function serviceLines(member: Member, plan: Plan, usualNetworks: string): string
   ].filter((line) => line !== false);
 }
 
-function labelsOf({ label, ports, drainsBeforeStop, service }: Member): Record<string, unknown> {
-  const numbers = ports.map(({ port }) => port);
+function labelsOf({
+  label,
+  ports,
+  findsPorts,
+  drainsBeforeStop,
+  service,
+}: Member): Record<string, unknown> {
+  const words = [...ports.map(({ port }) => port), ...(findsPorts ? [AUTO_PORTS] : [])];
   const protocols = ports.map(({ protocol }) => protocol);
   const isSignalReplaced = drainsBeforeStop && !/^((SIG)?CONT|18)$/i.test(service.stopSignal ?? "");
   const labels = {
     service: label,
-    port: numbers.length > 1 ? numbers.join() : (numbers[0] ?? "none"),
+    port: words.join() || "none",
     protocol: new Set(protocols).size > 1 ? protocols.join() : protocols[0],
     "keep-forwarded-for": protocols.includes("http1") && "true",
     "stop-signal": isSignalReplaced ? service.stopSignal : undefined,

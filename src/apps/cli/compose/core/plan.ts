@@ -28,6 +28,8 @@ export interface Member extends PortChoice {
   readonly prefersMesh: boolean;
   /** The name of the network on which a Traefik may call the service. */
   readonly traefikNetwork: string | undefined;
+  /** Whether the agent also registers the other ports on which the container listens. */
+  readonly findsPorts: boolean;
   readonly drainsBeforeStop: boolean;
 }
 
@@ -75,6 +77,8 @@ export function planOverride(project: Project, host: HostFacts, options: PlanOpt
       keptNetworks,
       prefersMesh: prefersMesh(keptNetworks, project),
       traefikNetwork: traefikNetwork(service)?.name,
+      // A service without a known port is called directly for as long as it keeps its networks.
+      findsPorts: choice.ports.length > 0 || (choice.whyNone === "unknown" && options.isMeshOnly),
       drainsBeforeStop:
         choice.ports.length > 0 && choice.ports.every(({ protocol }) => protocol === "http1"),
     };

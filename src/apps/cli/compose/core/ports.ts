@@ -28,7 +28,7 @@ const WEIGHTS: Readonly<Record<Evidence["source"], number>> = {
   "health-check": 0,
 };
 
-/** Chooses no port when in doubt: callers then connect directly, whereas a wrong list sends calls to the wrong port. */
+/** Chooses no port when in doubt: callers then connect directly, with any protocol. */
 export function choosePorts(
   service: Service,
   image: Image | undefined,

@@ -1,0 +1,106 @@
+import { isDeepStrictEqual } from "node:util";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import type { Container } from "./core/container.ts";
+import { NO_OPEN_PORTS, type OpenPorts, portsToAdd } from "./core/open-ports.ts";
+import type { HostProcesses } from "./io/host-processes.ts";
+import type { Membership } from "./labels.ts";
+
+/** Reading the kernel's socket tables takes milliseconds, so the interval grows with the age of the process. */
+const READ_INTERVAL = { minMs: 250, maxMs: 10_000, shareOfAge: 0.1 };
+
+const MAX_WARNING_DELAY_MS = 600_000;
+
+interface WatchedContainer {
+  readonly container: Container;
+  readonly membership: Membership | undefined;
+  readonly isServing: boolean;
+}
+
+interface Dependencies {
+  readonly clock: Clock;
+  readonly processes: HostProcesses;
+}
+
+/** Follows the ports on which a container's current process listens. */
+export class PortFinder {
+  open: OpenPorts = NO_OPEN_PORTS;
+  /** The ports to register besides the listed ones, in the order in which they were found. */
+  found: readonly number[] = [];
+  /** The wall-clock time at which the last of them was found. */
+  foundAtMs = 0;
+  readonly #watched: WatchedContainer;
+  readonly #deps: Dependencies;
+  readonly #onChange: () => Promise<void>;
+  #startedAtMs: number | undefined;
+  #readAtMs = Number.NEGATIVE_INFINITY;
+  #reading: Promise<void> = Promise.resolve();
+  #cancelRead: (() => void) | undefined;
+
+  constructor(watched: WatchedContainer, deps: Dependencies, onChange: () => Promise<void>) {
+    this.#watched = watched;
+    this.#deps = deps;
+    this.#onChange = onChange;
+  }
+
+  /** Call after each change of the container, before its labels are read. */
+  forgetFormerProcess(): void {
+    const { startedAtMs } = this.#watched.container;
+    if (startedAtMs !== this.#startedAtMs)
+      [this.#startedAtMs, this.open, this.found] = [startedAtMs, NO_OPEN_PORTS, []];
+  }
+
+  /** Starts or ends the periodic reads. Call after the labels have been read. */
+  update(): void {
+    const { isServing, membership } = this.#watched;
+    if (isServing && membership !== undefined) this.#schedule();
+    else {
+      this.#cancelRead?.();
+      this.#cancelRead = undefined;
+    }
+  }
+
+  /** Registers the ports that have opened, unless they were read a moment ago. Never rejects. */
+  review(): Promise<void> {
+    const isFresh = this.#deps.clock.nowMs() < this.#readAtMs + READ_INTERVAL.minMs;
+    return isFresh ? this.#reading : this.read();
+  }
+
+  /** Registers the ports that have opened. Never rejects. */
+  read(): Promise<void> {
+    this.#readAtMs = this.#deps.clock.nowMs();
+    this.#reading = this.#reading.then(() => this.#read());
+    return this.#reading;
+  }
+
+  #schedule(): void {
+    const { clock } = this.#deps;
+    const { container, membership } = this.#watched;
+    const { minMs, maxMs, shareOfAge } = READ_INTERVAL;
+    const ageMs = clock.wallMs() - container.startedAtMs;
+    // The ports of a container with a fixed list are read only for its warnings.
+    const intervalMs =
+      membership?.findsPorts === false
+        ? Math.max(maxMs, Math.min(ageMs, MAX_WARNING_DELAY_MS))
+        : Math.min(maxMs, Math.max(minMs, ageMs * shareOfAge));
+    this.#cancelRead ??= clock.after(intervalMs, () => {
+      this.#cancelRead = undefined;
+      this.#schedule();
+      void this.read();
+    });
+  }
+
+  async #read(): Promise<void> {
+    const { clock, processes } = this.#deps;
+    const { container } = this.#watched;
+    if (!this.#watched.isServing) return;
+    const open = await processes.openPorts(container);
+    const { membership, isServing } = this.#watched;
+    if (!isServing || container.startedAtMs !== this.#startedAtMs) return;
+    const registered = [...(membership?.listedPorts ?? []).map(({ port }) => port), ...this.found];
+    const added = membership?.findsPorts ? portsToAdd(container, registered, open) : [];
+    if (added.length === 0 && isDeepStrictEqual(open, this.open)) return;
+    [this.open, this.found] = [open, [...this.found, ...added]];
+    if (added.length > 0) this.foundAtMs = clock.wallMs();
+    await this.#onChange();
+  }
+}
