@@ -5,6 +5,7 @@ import { runDifferential } from "../conformance/differential/differential.ts";
 import { runGatewayConformance } from "../conformance/kubernetes/gateway-api/conformance.ts";
 import { runGatewayApiTest } from "../conformance/kubernetes/gateway-api/operation.ts";
 import { runKubernetesMesh } from "../conformance/kubernetes/mesh/mesh.ts";
+import { runRollingUpdates } from "../conformance/kubernetes/mesh/rolling-updates.ts";
 import { runKubernetesNodes } from "../conformance/kubernetes/several-nodes/scenario.ts";
 import { runProxyConformance } from "../conformance/relay.ts";
 import { runAlarmsTest } from "./alarms/alarms.ts";
@@ -115,6 +116,7 @@ const RUNS: Readonly<
   "registry-failover": runRegistryFailover,
   kubernetes: (_, say) => runKubernetesMesh(say),
   "kubernetes-nodes": ({ only }, say) => runKubernetesNodes(only, say),
+  "kubernetes-rollouts": (_, say) => runRollingUpdates(say),
   differential: ({ only }, say) => runDifferential(only, say),
   conformance: ({ only }, say) => runProxyConformance(only, say),
   "gateway-conformance": ({ only }, say) => runGatewayConformance(only, say),

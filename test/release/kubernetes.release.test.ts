@@ -17,4 +17,6 @@ const REAL_NODES = [...CLUSTER, CGROUPS_V1, ...programs("apt-get", "nft", "jq")]
 
 testRun("e2e kubernetes", REAL_NODES);
 
+testRun("e2e kubernetes-rollouts", REAL_NODES);
+
 testRun("e2e kubernetes-nodes", [...REAL_NODES, ...programs("go")]);
