@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	cryptorand "crypto/rand"
+	"crypto/sha256"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -317,10 +318,14 @@ func (i Instance) message(ctx context.Context, plane *ControlPlane) (*api.Instan
 	if i.Port < 1 || i.Port > 65535 {
 		return nil, &Error{"INVALID_ARGUMENT", fmt.Sprintf("the port must be from 1 to 65535, not %d", i.Port)}
 	}
+	registrationID := cryptorand.Text()
 	if i.Address == "" {
 		var err error
 		if i.Address, err = plane.awaitOwnAddress(ctx); err != nil {
 			return nil, err
+		}
+		if net.ParseIP(i.Address).IsLoopback() {
+			registrationID += machineTag()
 		}
 	}
 	address := &api.Address{Target: &api.Address_Ip{Ip: i.Address}}
@@ -340,8 +345,20 @@ func (i Instance) message(ctx context.Context, plane *ControlPlane) (*api.Instan
 		Weight:         i.Weight,
 		Priority:       i.Priority,
 		Metadata:       maps.Clone(i.Metadata),
-		RegistrationId: cryptorand.Text(),
+		RegistrationId: registrationID,
 	}, nil
+}
+
+// machineTag returns the end of a registration id that keeps a loopback address from the callers on other machines.
+// src/shared/core/machine-tag.ts and src/shared/network/local-network.ts define it. It is empty except on Linux.
+func machineTag() string {
+	boot, bootErr := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	network, networkErr := os.Readlink("/proc/self/ns/net")
+	if bootErr != nil || networkErr != nil {
+		return ""
+	}
+	sum := sha256.Sum256(append(boot, network...))
+	return fmt.Sprintf("@machine-%x", sum[:6])
 }
 
 func (e *Error) isRefusal() bool {

@@ -1,3 +1,4 @@
+import type { ReaderPlace } from "../discovery/core/reader-places.ts";
 import type { ReplicaKnowledge } from "../discovery/core/replica-knowledge.ts";
 import type { ServiceView } from "../discovery/core/service-view.ts";
 import type { AgentView } from "../discovery/watch/agent-views.ts";
@@ -99,6 +100,7 @@ export interface RegistryService {
   /** See `ServedLists.reading`. A reader that may not see the target does not count. */
   reading(reader: ListReader, target: string): () => void;
   isPassive(reader: ListReader): boolean;
+  placeOf(caller: Principal): ReaderPlace;
   /** Checks a permission, for protocols that act on a registration without calling the other methods. */
   checkRight(caller: Principal, verb: PermissionVerb, target: ServiceKey | LeaseKey): void;
   /** Rejects a caller that has no permissions at all. */

@@ -9,6 +9,7 @@ import type { Principal } from "../shared/listener/authorizer.ts";
 import type { AgentTapRequest, AgentTapResponse } from "../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 import type { EndpointList } from "./core/endpoint-list.ts";
+import type { ReaderPlace } from "./core/reader-places.ts";
 import type { EndpointListAck, InFlightReport, ResourceAck, ResumeToken } from "./core/update.ts";
 
 /** One version of a service in simple mode. Watchers with the same filter receive the same object. */
@@ -75,6 +76,8 @@ export interface WatchHello {
   /** The latest replication positions that the agent has received; absent or empty if it has none. */
   readonly seen?: readonly OriginPosition[];
   readonly simple?: SimpleMode | undefined;
+  /** Selects the loopback addresses in the lists of simple mode. Other clients compare machine tags themselves. */
+  readonly place?: ReaderPlace;
 }
 
 export interface SubscriptionRequest {

@@ -3,7 +3,7 @@ import type { ServiceView } from "../discovery/core/service-view.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { Follower } from "../discovery/follower.ts";
 import type { Endpoint } from "../shared/core/endpoint.ts";
-import { DEFAULT_NAMESPACE, type ServiceKey } from "../shared/core/names.ts";
+import type { ServiceKey } from "../shared/core/names.ts";
 import { hasMeshCertificate, type Principal } from "../shared/listener/authorizer.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import {
@@ -129,11 +129,8 @@ export class ServedLists implements DrainCondition, Follower {
     const outSince = view.unlistedSince(instanceId) ?? leaving.outSince;
     const endpoint = view.get(instanceId);
     const open = this.#open.get(target);
-    // Only Nacos and DNS have names for the services of other namespaces.
     const assumed = (target === view.key ? [] : (readers?.offered ?? [])).filter(
-      (kind) =>
-        (target === DEFAULT_NAMESPACE || kind === "nacos" || kind === "dns") &&
-        this.#lostAgoMs(endpoint, kind) < this.#cacheMsOf(kind),
+      (kind) => this.#lostAgoMs(endpoint, kind) < this.#cacheMsOf(kind),
     );
     const kinds = new Set([...(histories?.keys() ?? []), ...(open?.keys() ?? []), ...assumed]);
     // The other registries' lists omit an instance that would refuse their clients.

@@ -50,7 +50,7 @@ import { directUplink, type Uplink, type UplinkFactory } from "./uplink.ts";
 import { AllowedSockets } from "./upstream/allowed-sockets.ts";
 import { poolKey } from "./upstream/attempt-target.ts";
 import { type ClosePoolConnections, LongConnectionCloser } from "./upstream/long-connections.ts";
-import { type ServiceEntry, ServiceTable } from "./upstream/service-table.ts";
+import { ServiceTable } from "./upstream/service-table.ts";
 import { SessionDrains } from "./upstream/session-drains.ts";
 
 const TRAFFIC_MS = 1_000;
@@ -435,11 +435,11 @@ export class DataPlane {
     await this.#saver.stop();
   }
 
-  /** Whether the control plane has replaced all saved state that it is willing to send. */
-  get isCurrent(): boolean {
-    const isOutdated = ({ origin, isRefused }: ServiceEntry): boolean =>
-      origin === "saved" && !isRefused;
-    return this.connection.isConnected && ![...this.table.entries()].some(isOutdated);
+  /** The services whose saved state the control plane has neither replaced nor refused to replace. */
+  get outdated(): ServiceKey[] {
+    return [...this.table.entries()]
+      .filter(({ origin, isRefused }) => origin === "saved" && !isRefused)
+      .map(({ key }) => key);
   }
 
   /** Returns the reasons why the data plane is not ready. Empty once all configured services are loaded. */

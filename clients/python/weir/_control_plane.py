@@ -1,11 +1,13 @@
 """Describes the replicas of a control plane, and the credentials for them."""
 
+import hashlib
 import ipaddress
 import os
 import re
 import socket
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 
 
 class RegistrationError(Exception):
@@ -86,6 +88,20 @@ def own_address(control_plane: ControlPlane) -> str:
         except OSError:
             continue
     raise RegistrationError("UNAVAILABLE", f"cannot resolve or reach {', '.join(control_plane.addresses)}")
+
+
+def machine_tag(address: str) -> str:
+    """Returns the end of a registration id that keeps a loopback address from the callers on other machines.
+
+    src/shared/core/machine-tag.ts and src/shared/network/local-network.ts define it. It is empty except on Linux.
+    """
+    if not _is_loopback(f"{address}:0"):
+        return ""
+    try:
+        machine = Path("/proc/sys/kernel/random/boot_id").read_text() + os.readlink("/proc/self/ns/net")
+    except OSError:
+        return ""
+    return f"@machine-{hashlib.sha256(machine.encode()).hexdigest()[:12]}"
 
 
 def split_address(address: str) -> tuple[str, str]:

@@ -16,7 +16,7 @@ from typing import Literal
 from google.protobuf.duration_pb2 import Duration
 
 from weir._connection import Connection, open_identity
-from weir._control_plane import ControlPlane, RegistrationError, own_address
+from weir._control_plane import ControlPlane, RegistrationError, machine_tag, own_address
 from weir._modes import warn_if_in_server, warn_of_no_drain
 from weir._startup import REFUSALS, Startup, current_startup
 from weir.v1 import registry_pb2 as api
@@ -73,6 +73,7 @@ def register(
             raise RegistrationError("INVALID_ARGUMENT", problem)
     warn_if_in_server(service, port)
     startup, deadline = current_startup.get(Startup()), time.monotonic() + timeout
+    is_chosen = not address
     address = address or startup.retry(lambda: own_address(control_plane), deadline)
     startup.retry(lambda: startup.check_port(address, port), deadline, lambda: 0.1)
     instance = types.Instance(
@@ -84,7 +85,7 @@ def register(
         weight=weight,
         priority=priority,
         metadata=metadata,
-        registration_id=str(uuid.uuid4()),
+        registration_id=f"{uuid.uuid4()}{machine_tag(address) if is_chosen else ''}",
     )
     return Registration(control_plane, instance, healthy, deadline - time.monotonic())
 
@@ -228,7 +229,8 @@ class Registration:
                 taken_back = self._taken_back
                 if taken_back and self._grant:
                     # A replica prefers the process that has started last.
-                    self._instance.registration_id, self._grant = str(uuid.uuid4()), None
+                    _, mark, machine = self._instance.registration_id.partition("@machine-")
+                    self._instance.registration_id, self._grant = f"{uuid.uuid4()}{mark}{machine}", None
                     self._first_sent_at, self._must_register = time.monotonic(), True
                 wait = self._refresh()
                 self._failures = 0

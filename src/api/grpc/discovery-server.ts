@@ -89,9 +89,10 @@ export function discoveryHandlers(
       const key = serviceKey(namespace, service);
       const { view, epoch, isComplete } = registry.resolve(principal, key);
       registry.reading({ kind: "resolve", caller: principal }, key)();
+      const place = registry.placeOf(principal);
       const endpoints = view
         .endpoints()
-        .filter(({ metadata }) => hasMetadata(metadata, request.metadata));
+        .filter((one) => hasMetadata(one.metadata, request.metadata) && place.reaches(one));
       const head = ResolveResponse.encode({
         service: {
           namespace,

@@ -36,6 +36,8 @@ export interface MirrorSettings {
   readonly registry: string;
   /** The name that identifies this mesh in the external registry; empty if there is only one mesh. */
   readonly mesh: string;
+  /** See `MirroredService`. */
+  readonly readersMachine?: string | undefined;
 }
 
 export interface MirrorConfig extends MirrorSettings {
@@ -64,6 +66,8 @@ export interface SourceRegistry {
 }
 
 export interface MigrationConfig {
+  /** See `MirroredService`. */
+  readonly readersMachine?: string | undefined;
   /** `host:port` of each control plane replica. */
   readonly servers: readonly string[];
   readonly access: ControlPlaneAccessSettings;

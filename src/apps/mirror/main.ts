@@ -1,9 +1,12 @@
 import { openControlPlaneAccess } from "../../client/open-control-plane-access.ts";
 import { createClientDependencies } from "../../client/system-dependencies.ts";
+import { withoutBrackets, withoutPort } from "../../shared/core/host-port.ts";
+import { isThisMachine } from "../../shared/core/loopback.ts";
 import { errorMessage, MeshError } from "../../shared/core/mesh-error.ts";
 import { readTextFile } from "../../shared/files/text-file.ts";
 import type { Log } from "../../shared/log/log.ts";
 import { createProgramLog } from "../../shared/log/program-log.ts";
+import { systemNetwork } from "../../shared/network/local-network.ts";
 import { systemClock } from "../../shared/timing/system-clock.ts";
 import { ClientCertificateFiles } from "../../shared/tls/client-certificates.ts";
 import type { MigrationConfig, MirrorConfig, SourceRegistry, StoreConfig } from "./config.ts";
@@ -23,7 +26,7 @@ export async function runMirror(config: MirrorConfig, softwareVersion: string): 
     ({ namespace, service, path }) => `${namespace}/${service}=${path}`,
   );
   const task = [config.store.kind, config.registry, ...pairs.sort()].join(" ");
-  const mirror = new Mirror(config, dependencies, task);
+  const mirror = new Mirror(withReaders(config, config.store.servers), dependencies, task);
   mirror.start();
   return mirror;
 }
@@ -35,7 +38,7 @@ export async function runMigration(
 ): Promise<Migration> {
   const log = logOf(config);
   const store = await openFormer(config.from, log);
-  const migration = new Migration(config, {
+  const migration = new Migration(withReaders(config, [new URL(config.from.url).host]), {
     ...createClientDependencies(config.access, softwareVersion, log),
     store,
   });
@@ -47,7 +50,19 @@ export async function runMigration(
 export async function runMigrationDryRun(config: MigrationConfig): Promise<MigrationPlan> {
   const log = logOf(config);
   const { openApi } = createClientDependencies(config.access, "", log);
-  return planMigration(config, { openApi, log, store: await openFormer(config.from, log) });
+  return planMigration(withReaders(config, [new URL(config.from.url).host]), {
+    openApi,
+    log,
+    store: await openFormer(config.from, log),
+  });
+}
+
+/** The clients of an external registry are invisible, so they count as local only if the whole registry is. */
+function withReaders<Config extends object>(config: Config, servers: readonly string[]): Config {
+  const isLocal = servers
+    .map((server) => withoutBrackets(withoutPort(server)))
+    .every((host) => isThisMachine(host) || systemNetwork.has(host));
+  return { ...config, readersMachine: isLocal ? systemNetwork.machine : "elsewhere" };
 }
 
 function logOf({ logFormat }: Pick<MirrorConfig, "logFormat">): Log {

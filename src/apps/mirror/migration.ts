@@ -219,8 +219,9 @@ async function instancesOf(
 }
 
 function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorSettings {
-  const { servers, namespace, from, isRemoval, clientCacheMs } = config;
+  const { servers, namespace, from, isRemoval, clientCacheMs, readersMachine } = config;
   return {
+    readersMachine,
     clientCacheMs,
     isFormatGiven: true,
     servers,

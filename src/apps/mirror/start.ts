@@ -209,10 +209,11 @@ export function mirroredServices({
   isFormatGiven,
   direction,
   isRemoval,
+  readersMachine,
 }: MirrorSettings): (MirroredService & StoreFolder)[] {
   const isNeverFilled = isRemoval || direction === "from";
   return pairs.map((pair) => {
     const mark = mirrorEntryPrefix(mesh, pair.namespace, pair.service, format.prefix);
-    return { ...pair, registry, mark, format, isFormatGiven, isNeverFilled };
+    return { ...pair, registry, mark, format, isFormatGiven, isNeverFilled, readersMachine };
   });
 }

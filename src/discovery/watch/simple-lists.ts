@@ -2,6 +2,7 @@ import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { hasMetadata } from "../../shared/core/has-metadata.ts";
 import type { Metadata } from "../../shared/core/instance.ts";
 import { endpointListOf, type ListEntry, listEntryOf } from "../core/endpoint-list.ts";
+import { type ReaderPlace, UNKNOWN_PLACE } from "../core/reader-places.ts";
 import type { ServiceView } from "../core/service-view.ts";
 import type { ServiceList } from "../watch-service.ts";
 
@@ -13,6 +14,11 @@ const BURST_MS = 20;
 
 /** New instances wait for others in a list of this size or more, for up to `maxMs`. Agents do the same. */
 const GATHERING = { minEndpoints: 256, endpointsPerMs: 10, maxMs: 1_000 };
+
+interface ListFilter {
+  readonly metadata: Metadata | undefined;
+  readonly place: ReaderPlace | undefined;
+}
 
 /** The list for one filter. */
 interface Selection {
@@ -50,7 +56,7 @@ export class SimpleLists {
   }
 
   /** Returns when a watcher that has the given version may get the next list. */
-  dueAtMs(wanted: Metadata | undefined, sentVersion: number, nowMs: number): number {
+  dueAtMs(wanted: ListFilter, sentVersion: number, nowMs: number): number {
     const selection = this.#selections.get(keyOf(wanted));
     if (sentVersion < 0 || !selection || selection.list.version === this.#view.version)
       return nowMs;
@@ -62,7 +68,7 @@ export class SimpleLists {
   }
 
   /** Returns the current list. It counts towards the budget unless it is the watcher's first, because reconnections must not delay removals. */
-  take(wanted: Metadata | undefined, sentVersion: number, nowMs: number): ServiceList {
+  take(wanted: ListFilter, sentVersion: number, nowMs: number): ServiceList {
     // With more filters than watchers, some filters are no longer in use.
     if (this.#selections.size > 2 * this.#watchers.size) this.#selections.clear();
     const key = keyOf(wanted);
@@ -77,7 +83,7 @@ export class SimpleLists {
     return selection.list;
   }
 
-  #select(wanted: Metadata | undefined, former: Selection | undefined): Selection {
+  #select(wanted: ListFilter, former: Selection | undefined): Selection {
     const view = this.#view;
     const { namespace, service, version } = view;
     const matching = this.#matching(wanted, former);
@@ -92,9 +98,11 @@ export class SimpleLists {
   }
 
   /** Reads only the changes since the former list, so that a filter costs what it selects. */
-  #matching(wanted: Metadata | undefined, former: Selection | undefined): ListEntry[] {
+  #matching(wanted: ListFilter, former: Selection | undefined): ListEntry[] {
     const view = this.#view;
-    const matches = ({ metadata }: Endpoint): boolean => !wanted || hasMetadata(metadata, wanted);
+    const { metadata, place = UNKNOWN_PLACE } = wanted;
+    const matches = (one: Endpoint): boolean =>
+      (!metadata || hasMetadata(one.metadata, metadata)) && place.reaches(one);
     if (!former || !view.canDeltaFrom(former.list.version))
       return view.endpoints().filter(matches).map(listEntryOf);
     const { upserts, removals } = view.delta(former.list.version, true);
@@ -116,8 +124,8 @@ export class SimpleLists {
   }
 }
 
-function keyOf(wanted: Metadata | undefined): string {
-  return wanted === undefined ? "" : JSON.stringify([...wanted].sort());
+function keyOf({ metadata, place }: ListFilter): string {
+  return `${place?.name} ${metadata === undefined ? "" : JSON.stringify([...metadata].sort())}`;
 }
 
 function sizeOf({ endpoints, backups }: ServiceList): number {

@@ -187,7 +187,7 @@ export class UpdateBroadcaster {
     // Send no list for a service that may still exist: an empty list would claim that it has no instances.
     const isUnknown = !view.exists && !isSettled;
     if (subscription.sentVersion === view.version || isUnknown) return false;
-    const wanted = watcher.hello.simple?.metadata;
+    const wanted = { metadata: watcher.hello.simple?.metadata, place: watcher.hello.place };
     const dueAtMs = service.lists.dueAtMs(wanted, subscription.sentVersion, nowMs);
     if (dueAtMs > nowMs && view.exists) {
       this.#sendListsAt(service, dueAtMs);

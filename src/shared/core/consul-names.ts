@@ -41,12 +41,15 @@ export function hashedNameOf(name: string, identity = name.toLowerCase()): strin
 }
 
 /** Returns the service keys that a Consul name may map to: the plain name, if valid, and the hashed name. */
-export function consulNameToServiceKeys(name: string): [ServiceKey, ServiceKey?] {
+export function consulNameToServiceKeys(
+  name: string,
+  namespace: string = DEFAULT_NAMESPACE,
+): [ServiceKey, ServiceKey?] {
   const [plain, hashed] = [
     consulNameToServiceName(name),
-    serviceKey(DEFAULT_NAMESPACE, hashedNameOf(name)),
+    serviceKey(namespace, hashedNameOf(name)),
   ];
-  return isName(plain) ? [serviceKey(DEFAULT_NAMESPACE, plain), hashed] : [hashed];
+  return isName(plain) ? [serviceKey(namespace, plain), hashed] : [hashed];
 }
 
 /** Returns a machine-scoped instance id, for use when another machine's service already has the plain id. */

@@ -3,6 +3,8 @@
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { machineOf } from "../../../src/shared/core/machine-tag.ts";
+import { systemNetwork } from "../../../src/shared/network/local-network.ts";
 import { markedCodeBlocksIn, repositoryFile } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { skipWithout } from "../../support/harness/requirements.ts";
@@ -79,6 +81,18 @@ test.each(Object.entries(EXAMPLES))(
     expect(await service.end()).toBe(0);
     expect(service.stderr).not.toMatch(/default.greetings|drain/);
     expect(JSON.parse(await operator("weir endpoints greetings -o json")).endpoints).toEqual([]);
+
+    const staging = join(cwd, "staging-identity");
+    await cluster.joinWith(await cluster.token("service", ["staging/greetings"]), staging);
+    await start({ WEIR_IDENTITY: staging });
+    const query = { namespace: "staging", service: "greetings", metadata: new Map() };
+    await waitUntil(async () => {
+      const [listed] = (await cluster.api().registry.listInstances(query)).instances;
+      // The package has chosen a loopback address, so it must name its machine as the agents do.
+      expect(machineOf(listed?.instance.registrationId ?? expect.unreachable())).toBe(
+        systemNetwork.machine,
+      );
+    });
   },
   BUILD_TIMEOUT_MS,
 );

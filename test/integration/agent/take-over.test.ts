@@ -117,7 +117,7 @@ test.runIf(IS_LINUX)("an operator's drain outlasts a take-over", async () => {
   const { port } = await aServer((_, response) => response.end());
   const settings = `instances: [{ service: orders, id: one, port: ${port} }]`;
   const flags = { listen: await freeAddress(), stateDir: scratchFolder(), drainDeadline: "0s" };
-  const service = { namespace: "default", service: "orders" };
+  const service = { namespace: "default", service: "orders", metadata: new Map() };
   const listed = async () => (await api.registry.listInstances(service)).instances[0];
   const old = await anAgent(address, settings, flags);
   const { registrationId } = (await waitUntil("the instance", listed)).instance;

@@ -10,6 +10,9 @@ const CHECK_MS = 50;
 /** A longer wait is logged, because the new process is silent and not ready meanwhile. */
 const REPORT_AFTER_MS = 2_000;
 
+/** A log line names this many of the awaited services. */
+const MAX_NAMED = 10;
+
 export interface TakeOverDependencies {
   readonly clock: Clock;
   readonly log: Log;
@@ -30,12 +33,12 @@ export async function waitForCurrentRules(
 ): Promise<void> {
   const cancel = clock.after(REPORT_AFTER_MS, () =>
     log.warn(
-      { problem: plane.connection.problem },
+      { problem: plane.connection.problem, services: plane.outdated.slice(0, MAX_NAMED) },
       "the take-over waits for current rules from the control plane; until they arrive, the running process serves alone",
     ),
   );
   try {
-    while (!plane.isCurrent) {
+    while (!plane.connection.isConnected || plane.outdated.length > 0) {
       if (!(await hasPredecessor?.(addresses))) {
         // Without a predecessor this is a restart, which must work during an outage. Its last save is the newest state.
         plane.restore();

@@ -5,6 +5,7 @@ import type {
   ServiceState,
 } from "../../../api/registry-service.ts";
 import { ChangeLog } from "../../../discovery/change-log.ts";
+import type { ReaderPlace } from "../../../discovery/core/reader-places.ts";
 import type { ReplicaKnowledge } from "../../../discovery/core/replica-knowledge.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
@@ -97,6 +98,10 @@ export class RegistryAccess implements RegistryService {
   checkRight(caller: Principal, verb: PermissionVerb, target: ServiceKey | LeaseKey): void {
     if (typeof target === "string") this.#guard.allow(caller, verb, target);
     else this.#guard.allowInstance(caller, verb, target);
+  }
+
+  placeOf({ peer }: Principal): ReaderPlace {
+    return this.#guard.places.of(peer);
   }
 
   checkCaller(caller: Principal): void {

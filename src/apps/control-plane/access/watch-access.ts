@@ -88,7 +88,8 @@ export class WatchAccess implements WatchService {
     };
     const mayServe = (key: string) => this.#guard.may(caller, "register", key as ServiceKey);
     const served = hello.served?.filter(mayServe) ?? [];
-    const open = () => this.#watches.open({ ...hello, ...bound, served, peer: caller.peer }, sink);
+    const from = { peer: caller.peer, place: this.#guard.places.of(caller.peer) };
+    const open = () => this.#watches.open({ ...hello, ...bound, served, ...from }, sink);
     const inbox = this.#statusReports.open(hello.agentId, bound ? bound.runId : runId);
     const onForbidden = (service: string): void =>
       this.#drops.add("forbidden_report", 1, "their agent lacks the rights for the service", {

@@ -1,4 +1,5 @@
 import { isOnlyExternal } from "../../../discovery/core/external-view.ts";
+import { ReaderPlaces, type ReplicaMachine } from "../../../discovery/core/reader-places.ts";
 import type { ReplicaKnowledge } from "../../../discovery/core/replica-knowledge.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { RegisterInput } from "../../../registry/core/admission.ts";
@@ -23,15 +24,18 @@ export interface GuardOptions {
   readonly discovery: Pick<Discovery, "find">;
   readonly regions: { readonly imports: { find(key: ServiceKey): object | undefined } };
   readonly resources: { checkWhole(): void };
+  readonly machine?: ReplicaMachine;
 }
 
 /** The authorization checks for requests of all protocols. The `allow*` methods throw MeshError on denial. */
 export class Guard {
   readonly rights: Rights;
+  readonly places: ReaderPlaces;
   readonly #options: GuardOptions;
 
   constructor(options: GuardOptions) {
     this.rights = options.rights;
+    this.places = new ReaderPlaces(options.machine);
     this.#options = options;
   }
 
@@ -52,6 +56,7 @@ export class Guard {
       if (!isRepeated) this.checkCanAuthorize(caller);
       this.#check(caller, { verb: "register", namespace, service });
       if (!isRepeated) this.checkNotImported(serviceKey(namespace, service));
+      this.places.registers(caller.peer, input.instance.registrationId);
       return register(this.rights.rules ? this.#owned(caller, input, isRepeated) : input);
     } catch (error) {
       if (error instanceof MeshError) this.#options.refusals.add(error.code);

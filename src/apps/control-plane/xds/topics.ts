@@ -1,4 +1,5 @@
 import type { HostAddresses } from "../../../client/host-addresses.ts";
+import type { ReaderPlace } from "../../../discovery/core/reader-places.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import { splitOfRule } from "../../../discovery/core/split-shares.ts";
 import { supportedBalancing } from "../../../discovery/core/xds/client-balancing.ts";
@@ -64,6 +65,7 @@ export type WatchRefusalCheck = (key: ServiceKey) => string | undefined;
 export class XdsTopics {
   readonly #options: TopicsOptions;
   readonly #topics = new Map<string, XdsTopic<XdsSubscription>>();
+  readonly #keys = new WeakMap<XdsTopic<XdsSubscription>, string>();
   readonly #byService = new Map<ServiceKey, Set<XdsTopic<XdsSubscription>>>();
 
   constructor(options: TopicsOptions) {
@@ -78,18 +80,20 @@ export class XdsTopics {
     type: XdsType,
     name: string,
     refusal: WatchRefusalCheck,
+    place: ReaderPlace,
     namespace?: string,
     isAlternate = false,
   ): XdsTopic<XdsSubscription> {
-    if (type === "member") return this.#collection(name, refusal);
+    if (type === "member") return this.#collection(name, refusal, place);
     const parsed = parseResourceName(name, namespace);
     if (typeof parsed === "string") return this.#refused(type, name, parsed);
     const problem = refusal(parsed.key);
     if (problem !== undefined) return this.#refused(type, name, problem);
     const suffix = isAlternate ? ALTERNATE : "";
-    return this.#shared(`${type}${suffix}`, name, parsed.key, (view) => {
+    const variant = type === "endpoints" ? `${suffix} ${place.name}` : suffix;
+    return this.#shared(`${type}${variant}`, name, parsed.key, (view) => {
       if (type === "cluster") return this.#clusterOf(name, view, parsed.port);
-      if (type === "endpoints") return this.#endpointsOf(name, view, parsed, suffix);
+      if (type === "endpoints") return this.#endpointsOf(name, view, parsed, suffix, place);
       return this.#ofPolicy(type, name, view, parsed);
     });
   }
@@ -109,10 +113,8 @@ export class XdsTopics {
   releaseIfUnused(topic: XdsTopic<XdsSubscription>): void {
     const { view } = topic;
     if (view === undefined || topic.subscriptions.size > 0) return;
-    for (const suffix of ["", ALTERNATE]) {
-      const key = `${topic.type}${suffix} ${view.key} ${topic.name}`;
-      if (this.#topics.get(key) === topic) this.#topics.delete(key);
-    }
+    const key = this.#keys.get(topic) ?? "";
+    if (this.#topics.get(key) === topic) this.#topics.delete(key);
     const others = this.#byService.get(view.key);
     others?.delete(topic);
     if (others?.size === 0) {
@@ -129,10 +131,12 @@ export class XdsTopics {
     service: ServiceKey,
     make: (view: ServiceView) => XdsTopic<XdsSubscription>,
   ): XdsTopic<XdsSubscription> {
-    const known = this.#topics.get(`${type} ${service} ${name}`);
+    const key = `${type} ${service} ${name}`;
+    const known = this.#topics.get(key);
     if (known !== undefined) return known;
     const topic = make(this.#options.discovery.hold(service));
-    this.#topics.set(`${type} ${service} ${name}`, topic);
+    this.#topics.set(key, topic);
+    this.#keys.set(topic, key);
     const others = this.#byService.get(service);
     if (others === undefined) this.#byService.set(service, new Set([topic]));
     else others.add(topic);
@@ -199,10 +203,11 @@ export class XdsTopics {
     view: ServiceView,
     named: XdsResourceName,
     suffix: string,
+    place: ReaderPlace,
   ): XdsTopic<XdsSubscription> {
     const type = "endpoints";
     const make = (client: XdsClientKind): TopicContent => {
-      const { groups, ...state } = this.#assign(view, named, client);
+      const { groups, ...state } = this.#assign(view, named, client, place);
       const listed = groups.length === 0 && client === "java" ? UNREACHABLE_GROUPS : groups;
       const collectionOf =
         client === "envoy-delta"
@@ -221,12 +226,21 @@ export class XdsTopics {
     return new ResourceTopic({ type, name, view, make, answering: this.#answering });
   }
 
-  #collection(name: string, refusal: WatchRefusalCheck): XdsTopic<XdsSubscription> {
+  #collection(
+    name: string,
+    refusal: WatchRefusalCheck,
+    place: ReaderPlace,
+  ): XdsTopic<XdsSubscription> {
     const parsed = parseCollectionName(name);
     if (parsed === undefined || refusal(parsed.key) !== undefined) return this.#noCollection(name);
-    return this.#shared("member", name, parsed.key, (view) => {
+    return this.#shared(`member ${place.name}`, name, parsed.key, (view) => {
       const make = (): CollectionContent => {
-        const { groups, keepsDraining, sessionsAt } = this.#assign(view, parsed, "envoy-delta");
+        const { groups, keepsDraining, sessionsAt } = this.#assign(
+          view,
+          parsed,
+          "envoy-delta",
+          place,
+        );
         const group = groups.find((one) => localityHash(one) === parsed.groupId);
         return { members: group?.members ?? [], keepsDraining, sessionsAt };
       };
@@ -272,6 +286,7 @@ export class XdsTopics {
     view: ServiceView,
     { port, split }: XdsResourceName,
     client: XdsClientKind,
+    place: ReaderPlace,
   ): EndpointAssignment & { readonly isProvisional: boolean } {
     const isProxy = isEnvoy(client);
     const endpoints = reachableEndpoints(view, this.#options.trust?.());
@@ -288,7 +303,7 @@ export class XdsTopics {
         ? undefined
         : sessions.followRollout(view, rules?.rollout, sessionDrainMs);
     const backends = rules === undefined ? [] : splitOfRule(rules, split).backends;
-    const assignment = endpointAssignmentOf(endpoints, {
+    const assignment = endpointAssignmentOf(endpoints.filter(place.reaches), {
       traffic: isProxy ? TRAFFIC[protocol] : "grpc",
       port,
       weighsLocalities: !isProxy && policy !== "source_hash",

@@ -1,4 +1,5 @@
 import type { EarlierCallsState } from "../../../discovery/core/drain-state/applied-versions.ts";
+import type { ReaderPlace } from "../../../discovery/core/reader-places.ts";
 import type { DiscoveryForFollowers } from "../../../discovery/follower.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
@@ -58,6 +59,7 @@ export interface XdsClient {
   readonly variant: XdsVariant;
   /** The remote `host:port`. */
   readonly peer: string;
+  readonly place: ReaderPlace;
   readonly refusal: WatchRefusalCheck;
 }
 
@@ -363,9 +365,16 @@ export class ResourceTypeStream implements SubscriptionOwner {
   }
 
   #follow(name: string): void {
-    const { refusal, node } = this.#stream.client;
+    const { refusal, node, place } = this.#stream.client;
     const isAlternate = this.#listsCollections && needsAlternateNames(this.#held.get(name));
-    const topic = this.#context.topics.find(this.type, name, refusal, node.namespace, isAlternate);
+    const topic = this.#context.topics.find(
+      this.type,
+      name,
+      refusal,
+      place,
+      node.namespace,
+      isAlternate,
+    );
     const subscription = new XdsSubscription(this, topic, this.#isReturning, this.#listOf(topic));
     subscription.contentVersion = this.#held.get(name) ?? "";
     this.#held.delete(name);

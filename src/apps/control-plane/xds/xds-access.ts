@@ -32,6 +32,7 @@ export class XdsAccess implements XdsService {
       ...sent,
       namespace: sent.namespace ?? ownNamespace(servicesOfIds([caller.name])),
     };
+    const place = this.#guard.places.of(caller.peer);
     const decisions = new WatchAccessDecisions(this.#guard, caller, (error) => sink.end(error));
     // A denied service must not end the stream, which may carry all services of a process.
     const refusal = (key: ServiceKey): string | undefined => {
@@ -39,7 +40,7 @@ export class XdsAccess implements XdsService {
       return error && `PERMISSION_DENIED: ${error.message}`;
     };
     const [session, release] = this.#guard.hold(decisions, () =>
-      this.#sessions.open({ node, variant, peer: caller.peer, refusal }, sink),
+      this.#sessions.open({ node, variant, peer: caller.peer, place, refusal }, sink),
     );
     return {
       request: (request) => session.request(request),

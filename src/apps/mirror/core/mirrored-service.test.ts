@@ -133,3 +133,18 @@ test("an address with several entries or instances is copied once, and an existi
   const twins = [endpoint("a", at(3)), endpoint("b", at(3))];
   expect([...entriesToExport(SHOP, twins, entries).values()]).toEqual([entry(3), undefined]);
 });
+
+test.each([
+  ["a1", 1],
+  ["elsewhere", 0],
+])(
+  "a loopback address chosen on machine a1 gives readers on %s %i entries",
+  (readersMachine, count) => {
+    const chosen = endpoint("a", {
+      address: { kind: "ip", value: "127.0.0.1" },
+      registrationId: "r@machine-a1" as Endpoint["registrationId"],
+    });
+    const entries = entriesToExport({ ...SHOP, readersMachine }, [chosen], new Map());
+    expect([...entries.values()].filter(Boolean)).toHaveLength(count);
+  },
+);

@@ -10,6 +10,7 @@ import {
   NO_LOCALITY,
   type Port,
 } from "../../../shared/core/instance.ts";
+import { isForeignLoopback } from "../../../shared/core/machine-tag.ts";
 import {
   isTlsPort,
   MIRRORED_FROM_KEY,
@@ -46,6 +47,8 @@ export interface MirroredService {
   readonly isFormatGiven?: boolean;
   /** Why the service's inbound ports reject the external registry's clients. */
   readonly accessRefusal?: string | undefined;
+  /** The tag of the machine on which the external registry's clients run, for loopback addresses. Default: unknown. */
+  readonly readersMachine?: string | undefined;
 }
 
 /** The entry values in one folder of an external registry, by entry name. */
@@ -98,6 +101,8 @@ export function entriesToExport(
 
 /** Explains why the external registry's clients could not use an endpoint. */
 export function whyUnwritable(to: MirroredService, endpoint: Endpoint): string | undefined {
+  if (isForeignLoopback(endpoint, to.readersMachine ?? ""))
+    return `other machines cannot reach it at ${endpoint.address.value}; register it with --address`;
   const refusal = enforcesAccess(endpoint) ? to.accessRefusal : undefined;
   return refusal ?? to.format.whyUnwritable?.(storedInstanceOf(to, endpoint));
 }

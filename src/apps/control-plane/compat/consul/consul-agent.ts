@@ -13,6 +13,7 @@ import type { ServiceKey } from "../../../../shared/core/names.ts";
 import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
+import { callerNamespace } from "../caller-namespace.ts";
 import { chooseServiceKey } from "../named-services.ts";
 import type { CheckDefinition } from "./check-definition.ts";
 import { type CallerMachine, isOfAnotherMachine, selectServiceForCaller } from "./machines.ts";
@@ -24,7 +25,7 @@ import {
   registeringCallerOf,
 } from "./registration.ts";
 import type { CheckResult } from "./running-check.ts";
-import { type ServiceDefinition, withDefaultCheckNames } from "./service-definition.ts";
+import { withDefaultCheckNames } from "./service-definition.ts";
 import type { ConsulServiceRecord } from "./service-index.ts";
 import {
   type ConsulManagerOptions,
@@ -134,7 +135,7 @@ export class ConsulAgent {
     if (
       former !== undefined &&
       !former.record.isGone &&
-      former.record.service.key !== this.#serviceOf(whole, former)
+      former.record.service.key !== this.#serviceOf(registration, former)
     ) {
       await this.#options.registry.deregister(sender.caller, leaseOf(former.record));
     }
@@ -341,7 +342,7 @@ export class ConsulAgent {
   ): Maintenance {
     if (former !== undefined) return maintenanceIn(former);
     if (next.node) return {};
-    const service = this.#serviceOf(next.definition, undefined);
+    const service = this.#serviceOf(next, undefined);
     const reason = this.#options.registry.maintenance.nodeReasonOf(origin.address, service);
     // Only the machine's other services know of maintenance that could not be stored.
     const sibling = this.#serviceManager.index.first("machine", origin.address);
@@ -370,7 +371,7 @@ export class ConsulAgent {
     registration: ConsulRegistration,
     former: ConsulServiceRecord | undefined,
   ): RegistryLocation {
-    const service = this.#serviceOf(registration.definition, former);
+    const service = this.#serviceOf(registration, former);
     if (former?.record.service.key === service)
       return { service, instanceId: former.record.id, registrationId: "" };
     const plain = {
@@ -384,10 +385,15 @@ export class ConsulAgent {
     return isTaken ? { ...plain, instanceId: scopedId(registration) } : plain;
   }
 
-  #serviceOf({ name }: ServiceDefinition, former: ConsulServiceRecord | undefined): ServiceKey {
+  #serviceOf(
+    registration: ConsulRegistration,
+    former: ConsulServiceRecord | undefined,
+  ): ServiceKey {
+    const { name } = registration.definition;
     if (former?.registration.definition.name === name) return former.record.service.key;
     const { registry } = this.#options;
-    const [plain, hashed = plain] = consulNameToServiceKeys(name);
+    const namespace = callerNamespace(registeringCallerOf(registration));
+    const [plain, hashed = plain] = consulNameToServiceKeys(name, namespace);
     const isSame = (holder: InstanceRecord | undefined, otherwise: string): boolean =>
       (
         (holder && registeredConsulNameOf(holder.endpoint, holder.service.name)) ??
@@ -412,10 +418,11 @@ export class ConsulAgent {
     const own = this.find(sender, id);
     if (own !== undefined) return leaseOf(own.record);
     const { records } = this.#options.records;
+    const namespace = callerNamespace(sender.caller);
     const others = [...records.services.values()]
       .flatMap(
         (service) =>
-          (service.namespace === "default" && service.records.get(consulIdToInstanceId(id))) || [],
+          (service.namespace === namespace && service.records.get(consulIdToInstanceId(id))) || [],
       )
       .filter((record) => this.#serviceManager.index.registrationOf(record) === undefined);
     const [first, second] = others;

@@ -2,10 +2,10 @@ import type { RegistryService, ServiceCatalog } from "../../../../api/registry-s
 import type { ServiceView } from "../../../../discovery/core/service-view.ts";
 import type { PeerContact } from "../../../../registry/contact.ts";
 import { consulNameToServiceKeys } from "../../../../shared/core/consul-names.ts";
-import { DEFAULT_NAMESPACE } from "../../../../shared/core/names.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { LongPollLimiter } from "../../long-poll-limiter.ts";
+import { callerNamespace } from "../caller-namespace.ts";
 import type { RegistryHttpRequest } from "../http/registry-http.ts";
 import { longPollServiceViews } from "../named-services.ts";
 import { answerBlockingQuery } from "./blocking-query.ts";
@@ -40,7 +40,10 @@ export class ConsulResponseCache {
     variant: string,
     source: ResponseSource,
   ): Promise<HttpAnswer> {
-    const answer = this.#of(`${request.path.join("/")} ${variant}`, source);
+    const answer = this.#of(
+      `${callerNamespace(request.caller)} ${request.path.join("/")} ${variant}`,
+      source,
+    );
     return answerBlockingQuery(answer, request, {
       clock: this.#clock,
       waiting: this.#waiting,
@@ -69,19 +72,23 @@ export class ConsulResponseCache {
 
   ofAll(list: (catalog: ServiceCatalog) => Promise<Buffer>): Since {
     return async (caller, known, signal) => {
-      const catalog = await this.#registry.catalogSince(caller, DEFAULT_NAMESPACE, known, signal);
+      const catalog = await this.#registry.catalogSince(
+        caller,
+        callerNamespace(caller),
+        known,
+        signal,
+      );
       return { make: () => list(catalog), version: catalog.version, isComplete: catalog.canDeny };
     };
   }
 
   /** Creates the data source for a response about one Consul name. The service need not exist. */
   ofService(name: string, list: (views: readonly ServiceView[]) => Promise<Buffer>): Since {
-    const candidates = consulNameToServiceKeys(name);
     return async (caller, known, signal) => {
       const { views, ...state } = await longPollServiceViews(
         this.#registry,
         caller,
-        candidates,
+        consulNameToServiceKeys(name, callerNamespace(caller)),
         known,
         signal,
       );

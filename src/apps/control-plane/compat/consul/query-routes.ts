@@ -1,17 +1,18 @@
 import type { ServiceCatalog } from "../../../../api/registry-service.ts";
 import type { ServiceView } from "../../../../discovery/core/service-view.ts";
 import type { ListReader } from "../../../../drains/served-lists.ts";
+import { BoundedMap } from "../../../../shared/core/bounded-map.ts";
 import {
   CONSUL_SERVER_PORT,
   consulNameToServiceKeys,
 } from "../../../../shared/core/consul-names.ts";
 import { hostOf, joinHostPort } from "../../../../shared/core/host-port.ts";
-import { DEFAULT_NAMESPACE } from "../../../../shared/core/names.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { hasMeshCertificate } from "../../../../shared/listener/authorizer.ts";
 import { iterateServiceEndpoints, type ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import { EventLoopPacer } from "../../reads/event-loop-pacer.ts";
 import { buildJsonArray } from "../../reads/long-text.ts";
+import { callerNamespace } from "../caller-namespace.ts";
 import type { RegistryHttpRequest } from "../http/registry-http.ts";
 import { readingServices } from "../named-services.ts";
 import type { ConsulResponseCache } from "./consul-response-cache.ts";
@@ -37,6 +38,9 @@ import {
 import { callerMachineOf } from "./machines.ts";
 import { QueryFilters } from "./query-filters.ts";
 
+/** An index is built again on demand, so the limit only bounds the memory. */
+const MAX_INDEXED_NAMESPACES = 256;
+
 type List = (catalog: ServiceCatalog) => Promise<Buffer>;
 
 /** The catalog, health and status query routes. All support blocking, and give the same result at every replica. */
@@ -45,7 +49,12 @@ export function queryRoutes(
   answers: ConsulResponseCache,
 ): Record<string, ConsulRoute> {
   const { host, registry } = options;
-  const lists = new CatalogIndexes();
+  const indexes = new BoundedMap<string, CatalogIndexes>(MAX_INDEXED_NAMESPACES);
+  const indexesOf = (namespace: string): CatalogIndexes => {
+    const lists = indexes.get(namespace) ?? new CatalogIndexes();
+    indexes.set(namespace, lists);
+    return lists;
+  };
   const servers = (): ConsulInstanceView[] => {
     const hosts = options.replicas().map(({ address }) => hostOf(address));
     return [...new Set(hosts.length > 0 ? hosts : [host])].sort().map(replicaInstanceView);
@@ -58,9 +67,11 @@ export function queryRoutes(
       // A list of checks has no addresses.
       const isCaller = entriesOf !== serviceCheckEntries && !registry.isPassive(readerOf(request));
       const isAnonymous = !hasMeshCertificate(request.caller);
+      const place = registry.placeOf(request.caller);
       const make = (views: readonly ServiceView[]) => {
         const found = findByConsulName(views, name).filter(
-          (one) => !isCaller || isListedForCaller(one, isAnonymous),
+          (one) =>
+            !isCaller || (isListedForCaller(one, isAnonymous) && place.reaches(one.endpoint)),
         );
         const all = [...(name === "consul" ? servers() : []), ...found];
         return buildJsonArray(
@@ -70,48 +81,57 @@ export function queryRoutes(
         );
       };
       const answer = () =>
-        answers.answer(request, `${isCaller} ${isAnonymous} ${selection.key}`, {
+        answers.answer(request, `${isCaller} ${isAnonymous} ${place.name} ${selection.key}`, {
           since: answers.ofService(name, make),
         });
       if (!isCaller) return answer();
       return whileReading(
-        readingServices(registry, readerOf(request), consulNameToServiceKeys(name)),
+        readingServices(
+          registry,
+          readerOf(request),
+          consulNameToServiceKeys(name, callerNamespace(request.caller)),
+        ),
         answer,
       );
     };
   const ofAll =
-    (maker: (selection: QueryFilters, name: string) => List): ConsulRoute =>
+    (maker: (lists: CatalogIndexes, selection: QueryFilters, name: string) => List): ConsulRoute =>
     (request, given) => {
       const selection = new QueryFilters(request.query, options);
       // Callers learn the replica id as their node name from `agent/self`, so that id means the caller's machine.
       const name = given === registry.replicaId ? callerMachineOf(request, host).address : given;
       return answers.answer(request, `${name} ${selection.key}`, {
-        since: answers.ofAll(maker(selection, name)),
+        since: answers.ofAll(maker(indexesOf(callerNamespace(request.caller)), selection, name)),
       });
     };
-  const ofStatus = ofAll((selection, status) =>
+  const ofStatus = ofAll((lists, selection, status) =>
     checks(selection, (catalog) => lists.withStatus(catalog, status), status),
   );
   const constant = (body: unknown) => (request: RegistryHttpRequest) =>
     answers.constant(request, body);
   const leader = joinHostPort(host, CONSUL_SERVER_PORT);
   return {
-    "GET catalog/services": ofAll((selection) => names(lists, selection, servers)),
-    "GET catalog/nodes": ofAll((selection) => nodes(lists, selection)),
-    "GET catalog/node/": ofAll((selection, name) => node(lists, selection, name, true)),
-    "GET catalog/node-services/": ofAll((selection, name) => node(lists, selection, name, false)),
+    "GET catalog/services": ofAll((lists, selection) => names(lists, selection, servers)),
+    "GET catalog/nodes": ofAll((lists, selection) => nodes(lists, selection)),
+    "GET catalog/node/": ofAll((lists, selection, name) => node(lists, selection, name, true)),
+    "GET catalog/node-services/": ofAll((lists, selection, name) =>
+      node(lists, selection, name, false),
+    ),
     "GET catalog/datacenters": (request) => answers.constant(request, [options.datacenter.name]),
     "GET catalog/service/": ofService(toCatalogEntry),
     "GET health/service/": ofService(toHealthEntry),
     "GET health/checks/": ofService(serviceCheckEntries),
-    "GET health/node/": ofAll((selection, name) =>
+    "GET health/node/": ofAll((lists, selection, name) =>
       checks(selection, (catalog) => lists.at(catalog, name), "any"),
     ),
     "GET health/state/"(request, status) {
       const answer = async () => ofStatus(request, status);
       // Fabio waits on this list, and reads its services again only after a change.
       if (status !== "any" && status !== "passing") return answer();
-      return whileReading(registry.reading(readerOf(request), DEFAULT_NAMESPACE), answer);
+      return whileReading(
+        registry.reading(readerOf(request), callerNamespace(request.caller)),
+        answer,
+      );
     },
     "GET status/leader": constant(leader),
     "GET status/peers": constant([leader]),

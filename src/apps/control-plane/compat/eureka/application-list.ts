@@ -1,6 +1,7 @@
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import type { ServiceCatalog } from "../../../../api/registry-service.ts";
+import type { ReaderPlace } from "../../../../discovery/core/reader-places.ts";
 import type { ServiceView } from "../../../../discovery/core/service-view.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { iterateServiceEndpoints } from "../../reads/endpoint-index.ts";
@@ -30,7 +31,7 @@ interface Encoded {
 }
 
 /**
- * The encoded list of all applications in one format. Every client fetches it twice a minute, so it is cached, and only
+ * The encoded list of all applications of one namespace, in one format and for one place. Every client fetches it twice a minute, so it is cached, and only
  * changed services are encoded again.
  *
  * `apps/delta` returns the same list. Clients apply each instance as added or changed, and then compare hashes. A
@@ -40,11 +41,13 @@ interface Encoded {
  */
 export class EurekaListCache {
   readonly #format: EurekaFormat;
+  readonly #place: ReaderPlace;
   readonly #parts = new WeakMap<ServiceView, Part>();
   readonly #updates = new CoalescingRunner((catalog: ServiceCatalog) => this.#update(catalog));
   #encoded: Encoded | undefined;
 
-  constructor(format: EurekaFormat) {
+  constructor(format: EurekaFormat, place: ReaderPlace) {
+    this.#place = place;
     this.#format = format;
   }
 
@@ -78,6 +81,7 @@ export class EurekaListCache {
             iterateServiceEndpoints([view]),
             this.#format,
             pace,
+            this.#place,
           ),
         };
         this.#parts.set(view, part);

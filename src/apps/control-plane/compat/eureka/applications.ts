@@ -1,4 +1,5 @@
 import type { ServiceCatalog } from "../../../../api/registry-service.ts";
+import type { ReaderPlace } from "../../../../discovery/core/reader-places.ts";
 import type { ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import type { EventLoopPacer } from "../../reads/event-loop-pacer.ts";
 import { LargeTextBuilder } from "../../reads/long-text.ts";
@@ -23,10 +24,11 @@ export async function groupIntoApplications(
   listed: Iterable<ServiceEndpointEntry>,
   format: EurekaFormat,
   pace: EventLoopPacer,
+  place: ReaderPlace,
 ): Promise<EurekaApplication[]> {
   const byName = new Map<string, EurekaApplication>();
   await pace.each(listed, (one) => {
-    if (!isForEureka(one)) return;
+    if (!isForEureka(one) || !place.reaches(one.endpoint)) return;
     const entry = toEurekaInstance(one.view.service, one.endpoint);
     const { app: name, status } = entry;
     const application = byName.get(name) ?? {

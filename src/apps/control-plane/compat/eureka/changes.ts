@@ -3,6 +3,7 @@ import type { LeaseKey, LeaseResult } from "../../../../registry/core/registry.t
 import { renewsAtAnyReplica } from "../../../../shared/core/eureka-native.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
+import { callerNamespace } from "../caller-namespace.ts";
 import type { RegistryHttpRequest } from "../http/registry-http.ts";
 import { eurekaStatusOf, toEurekaInstance } from "./entry.ts";
 import { EUREKA_STATUSES, parseEurekaStatus } from "./fields.ts";
@@ -34,14 +35,17 @@ export function handleEurekaChange(
 ): HttpAnswer | Promise<HttpAnswer> | undefined {
   if (resource !== "apps" || application === undefined || more.length > 0) return undefined;
   const { method, caller, body } = request;
+  const namespace = callerNamespace(caller);
   if (id === undefined) {
     if (method !== "POST") return undefined;
-    registry.register(caller, () => parseEurekaRegistration(registry, application, body));
+    registry.register(caller, () =>
+      parseEurekaRegistration(registry, namespace, application, body),
+    );
     return REGISTERED;
   }
   const instanceId = toInstanceId(id);
   const lease: LeaseKey = {
-    service: eurekaServiceKeyOf(registry, application, instanceId),
+    service: eurekaServiceKeyOf(registry, namespace, application, instanceId),
     instanceId,
     registrationId: "",
   };
@@ -93,7 +97,9 @@ export const INSTANCE_CALL_HANDLERS: Readonly<Record<string, Call>> = {
     };
     const lastDirtyTimestamp = decodeEurekaNative(record.instance.native).dirtyMs;
     const body = JSON.stringify({ instance: { ...entry, status, metadata, lastDirtyTimestamp } });
-    registry.register(caller, () => parseEurekaRegistration(registry, entry.app, body));
+    registry.register(caller, () =>
+      parseEurekaRegistration(registry, record.service.namespace, entry.app, body),
+    );
     return DONE;
   },
   "DELETE status": removeOverride,

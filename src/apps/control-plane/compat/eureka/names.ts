@@ -3,7 +3,6 @@ import type { InstanceRecord } from "../../../../registry/core/record.ts";
 import { hashedNameOf } from "../../../../shared/core/consul-names.ts";
 import { hash64 } from "../../../../shared/core/hash.ts";
 import {
-  DEFAULT_NAMESPACE,
   hostPartOfId,
   type InstanceId,
   isInstanceId,
@@ -19,30 +18,33 @@ function serviceNameOf(application: string): string {
   return application.toLowerCase().replace(/[^-a-z0-9]/g, "-");
 }
 
-/** Uses the default namespace, because Eureka has no namespaces. */
-export function eurekaServiceCandidates(application: string): ServiceKeyCandidates {
+export function eurekaServiceCandidates(
+  namespace: string,
+  application: string,
+): ServiceKeyCandidates {
   const [label, hashed] = [
     serviceNameOf(application),
-    serviceKey(DEFAULT_NAMESPACE, hashedNameOf(application)),
+    serviceKey(namespace, hashedNameOf(application)),
   ];
-  return isName(label) ? [serviceKey(DEFAULT_NAMESPACE, label), hashed] : [hashed];
+  return isName(label) ? [serviceKey(namespace, label), hashed] : [hashed];
 }
 
 /** Returns the key of the service under which a Eureka instance is registered, or should be registered. */
 export function eurekaServiceKeyOf(
   registry: RegistryService,
+  namespace: string,
   application: string,
   id: InstanceId,
 ): ServiceKey {
   const isOther = ({ instance }: InstanceRecord): boolean =>
     isOfOtherApplication(instance.native, application);
   const label = serviceNameOf(application);
-  const plain = isName(label) ? serviceKey(DEFAULT_NAMESPACE, label) : undefined;
+  const plain = isName(label) ? serviceKey(namespace, label) : undefined;
   // A fast path that avoids hashing the name, which would cost more than the rest of a heartbeat.
   const present = plain && registry.holderOf(plain, id);
   return present && !isOther(present)
     ? present.service.key
-    : chooseServiceKey(registry, eurekaServiceCandidates(application), isOther);
+    : chooseServiceKey(registry, eurekaServiceCandidates(namespace, application), isOther);
 }
 
 /** Clients look applications up by upper-case names. */

@@ -1,5 +1,6 @@
 import type { RegistryService, ServiceCatalog } from "../../../../api/registry-service.ts";
-import { DEFAULT_NAMESPACE } from "../../../../shared/core/names.ts";
+import type { ReaderPlace } from "../../../../discovery/core/reader-places.ts";
+import { BoundedMap } from "../../../../shared/core/bounded-map.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import {
   EndpointIndex,
@@ -7,6 +8,7 @@ import {
   type ServiceEndpointEntry,
 } from "../../reads/endpoint-index.ts";
 import { EventLoopPacer } from "../../reads/event-loop-pacer.ts";
+import { callerNamespace } from "../caller-namespace.ts";
 import type { RegistryHttpRequest } from "../http/registry-http.ts";
 import { EurekaListCache } from "./application-list.ts";
 import {
@@ -16,7 +18,7 @@ import {
   isForEureka,
 } from "./applications.ts";
 import { toEurekaInstance } from "./entry.ts";
-import { type EurekaFormat, formatFor, JSON_FORMAT, XML_FORMAT } from "./formats.ts";
+import { type EurekaFormat, formatFor } from "./formats.ts";
 import { splitEurekaMetadata } from "./kept-fields.ts";
 import { eurekaServiceCandidates } from "./names.ts";
 
@@ -25,6 +27,9 @@ const NOT_SYNCED_RESPONSE: HttpAnswer = {
   status: 503,
   body: "this replica has just started or is cut off from the others, and may not know all instances; ask another one, or again later\n",
 };
+
+/** Enough for the lists of 40 namespaces, in both formats and for all places. */
+const MAX_CACHES = 256;
 
 const NOT_FOUND: HttpAnswer = { status: 404, body: "there is no such application or instance\n" };
 
@@ -35,32 +40,44 @@ export function createEurekaReadHandler(
   request: RegistryHttpRequest,
   names: readonly string[],
 ) => HttpAnswer | Promise<HttpAnswer> | undefined {
-  const lists = new Map(
-    [JSON_FORMAT, XML_FORMAT].map((format) => [format, new EurekaListCache(format)]),
-  );
-  const lookUps = createEurekaLookups();
+  const lists = new BoundedMap<string, EurekaListCache>(MAX_CACHES);
+  const lookUpsByNamespace = new BoundedMap<string, Readonly<Record<string, LookUp>>>(MAX_CACHES);
   return (request, [resource = "", name = "", id]) => {
     const { caller, accept, acceptsGzip } = request;
+    const [namespace, place] = [callerNamespace(caller), registry.placeOf(caller)];
+    const lookUps = kept(lookUpsByNamespace, namespace, createEurekaLookups);
     const isList = resource === "apps" && (name === "" || name === "delta");
     const isKnown = name !== "" && Object.hasOwn(lookUps, resource);
     const lookUp = isKnown ? lookUps[resource] : undefined;
     if (!isList && lookUp === undefined) return undefined;
-    const catalog = registry.catalog(caller, DEFAULT_NAMESPACE);
+    const catalog = registry.catalog(caller, namespace);
     if (!catalog.canServe) return NOT_SYNCED_RESPONSE;
     // Most clients fetch the whole registry, and their requests do not show which applications they call.
-    registry.reading({ ...request, kind: "eureka" }, DEFAULT_NAMESPACE)();
+    registry.reading({ ...request, kind: "eureka" }, namespace)();
     const missing = catalog.canDeny ? NOT_FOUND : NOT_SYNCED_RESPONSE;
     const format = formatFor(accept);
-    if (isList) return lists.get(format)?.answer(catalog, acceptsGzip);
     const { contentType } = format;
-    return lookUp?.({ catalog, format, name, id }).then((body) =>
+    if (isList) {
+      const key = `${namespace} ${place.name} ${contentType}`;
+      const list = kept(lists, key, () => new EurekaListCache(format, place));
+      return list.answer(catalog, acceptsGzip);
+    }
+    return lookUp?.({ catalog, namespace, place, format, name, id }).then((body) =>
       body === undefined ? missing : { status: 200, body, contentType },
     );
   };
 }
 
+function kept<Value>(cache: BoundedMap<string, Value>, key: string, make: () => Value): Value {
+  const value = cache.get(key) ?? make();
+  cache.set(key, value);
+  return value;
+}
+
 interface Question {
   readonly catalog: ServiceCatalog;
+  readonly namespace: string;
+  readonly place: ReaderPlace;
   readonly format: EurekaFormat;
   readonly name: string;
   readonly id: string | undefined;
@@ -74,25 +91,26 @@ export function createEurekaLookups(): Readonly<Record<string, LookUp>> {
     splitEurekaMetadata(endpoint).kept.instanceId ?? endpoint.id,
   ]);
   return {
-    async apps({ catalog, format, name, id }) {
-      const views = eurekaServiceCandidates(name).flatMap(
+    async apps({ catalog, namespace, place, format, name, id }) {
+      const views = eurekaServiceCandidates(namespace, name).flatMap(
         (key) => (key && catalog.find(key)) ?? [],
       );
       if (id !== undefined) {
         const inService = (await byId.find(catalog, id)).filter((one) => views.includes(one.view));
-        return instanceDocument(inService, format, name.toUpperCase());
+        return instanceDocument(inService, format, place, name.toUpperCase());
       }
       const pace = new EventLoopPacer();
       const applications = await groupIntoApplications(
         iterateServiceEndpoints(views),
         format,
         pace,
+        place,
       );
       const application = applications.find((one) => one.name === name.toUpperCase());
       return application && encodeApplication(application, format, pace);
     },
-    instances: async ({ catalog, format, name }) =>
-      instanceDocument(await byId.find(catalog, name), format),
+    instances: async ({ catalog, place, format, name }) =>
+      instanceDocument(await byId.find(catalog, name), format, place),
     vips: byAddress("vipAddress"),
     svips: byAddress("secureVipAddress"),
   };
@@ -102,10 +120,11 @@ export function createEurekaLookups(): Readonly<Record<string, LookUp>> {
 function instanceDocument(
   listed: readonly ServiceEndpointEntry[],
   format: EurekaFormat,
+  place: ReaderPlace,
   application?: string,
 ): string | undefined {
   const entries = listed
-    .filter(isForEureka)
+    .filter((one) => isForEureka(one) && place.reaches(one.endpoint))
     .map(({ view, endpoint }) => toEurekaInstance(view.service, endpoint));
   const entry = entries.find(({ app }) => application === undefined || app === application);
   return entry && format.document("instance").join(format.instance(entry));
@@ -116,9 +135,14 @@ function byAddress(field: "vipAddress" | "secureVipAddress"): LookUp {
   const index = new EndpointIndex(({ service }, endpoint) =>
     (splitEurekaMetadata(endpoint).kept[field] ?? service).split(","),
   );
-  return async ({ catalog, format, name }) => {
+  return async ({ catalog, place, format, name }) => {
     const pace = new EventLoopPacer();
-    const applications = await groupIntoApplications(await index.find(catalog, name), format, pace);
+    const applications = await groupIntoApplications(
+      await index.find(catalog, name),
+      format,
+      pace,
+      place,
+    );
     if (applications.length === 0 && !catalog.canDeny) return undefined;
     return encodeApplications(catalog, applications, format, pace);
   };

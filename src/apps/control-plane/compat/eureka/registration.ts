@@ -13,11 +13,7 @@ import {
   type Port,
 } from "../../../../shared/core/instance.ts";
 import { checkJsonLimits } from "../../../../shared/core/json-limits.ts";
-import {
-  DEFAULT_NAMESPACE,
-  type RegistrationId,
-  splitServiceKey,
-} from "../../../../shared/core/names.ts";
+import { type RegistrationId, splitServiceKey } from "../../../../shared/core/names.ts";
 import { checkAddress } from "../../../../shared/core/validate-address.ts";
 import {
   checkLocality,
@@ -46,6 +42,7 @@ const USUAL_LEASE_S = 90;
  */
 export function parseEurekaRegistration(
   registry: RegistryService,
+  namespace: string,
   application: string,
   body: string,
 ): RegisterInput {
@@ -53,7 +50,7 @@ export function parseEurekaRegistration(
   const { hostName = "", ipAddr = "", leaseInfo, metadata = {}, status = "UP" } = fields;
   const leaseMs = 1_000 * (leaseInfo?.durationInSecs ?? USUAL_LEASE_S);
   const id = toInstanceId(idIn(fields));
-  const key = eurekaServiceKeyOf(registry, application, id);
+  const key = eurekaServiceKeyOf(registry, namespace, application, id);
   const { service } = splitServiceKey(key);
   const dirtyMs = fields.lastDirtyTimestamp ?? 0;
   const present = registry.holderOf(key, id)?.instance;
@@ -78,7 +75,7 @@ export function parseEurekaRegistration(
   const joined = encodeEurekaMetadata(metadata, kept);
   const fits = checkMetadata(undefined, "", joined) === undefined;
   const instance: Instance = {
-    namespace: DEFAULT_NAMESPACE,
+    namespace,
     service,
     id,
     address,

@@ -1,4 +1,5 @@
 import { isIP } from "node:net";
+import type { ReaderPlace } from "../../../../discovery/core/reader-places.ts";
 import type { RegisterInput } from "../../../../registry/core/admission.ts";
 import { consulIdToInstanceId } from "../../../../shared/core/consul-names.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
@@ -109,6 +110,7 @@ export async function buildNacosServiceInfo(
   wanted: NacosServiceQuery,
   { views, isComplete }: CandidateServiceViews,
   nowMs: number,
+  place: ReaderPlace,
 ) {
   const { serviceName: name, groupName, clusters, isHealthyOnly = false } = wanted;
   const names = clusters.split(",").filter(Boolean);
@@ -116,6 +118,7 @@ export async function buildNacosServiceInfo(
   const hosts: ReturnType<typeof hostOf>[] = [];
   await new EventLoopPacer().each(iterateServiceEndpoints(views), ({ view, endpoint }) => {
     if (hasOtherNacosName(endpoint.native, prefix) || !view.servesAnonymous(endpoint)) return;
+    if (!place.reaches(endpoint)) return;
     const { address, state, weight } = endpoint;
     if (address.kind === "unix" || state === "draining" || weight === 0) return;
     const host = hostOf(endpoint, `${groupName}@@${name}`);

@@ -130,6 +130,7 @@ async function instances({
     { ...name, clusters, isHealthyOnly: healthyOnly === "true" },
     known,
     Math.floor(clock.wallMs()),
+    registry.placeOf(caller),
   );
   if (info.hosts === null)
     return {

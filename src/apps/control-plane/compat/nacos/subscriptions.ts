@@ -106,7 +106,7 @@ export class NacosSubscriptions {
 
   #infoOf(wanted: NacosServiceQuery, known: CandidateServiceViews) {
     this.#lastMs = Math.max(Math.floor(this.#clock.wallMs()), this.#lastMs + 1);
-    return buildNacosServiceInfo(wanted, known, this.#lastMs);
+    return buildNacosServiceInfo(wanted, known, this.#lastMs, this.#registry.placeOf(this.#caller));
   }
 }
 

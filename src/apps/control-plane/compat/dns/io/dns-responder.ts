@@ -1,5 +1,6 @@
 import { isIP } from "node:net";
 import type { RegistryService } from "../../../../../api/registry-service.ts";
+import type { ReaderPlace } from "../../../../../discovery/core/reader-places.ts";
 import type { ServiceView } from "../../../../../discovery/core/service-view.ts";
 import { compiledRulesOf } from "../../../../../discovery/view-rules.ts";
 import { CONSUL_SERVER_PORT } from "../../../../../shared/core/consul-names.ts";
@@ -36,7 +37,7 @@ const TCP_ROOM: DnsResponseLimit = { maxBytes: 65_535, asksAgain: false };
  */
 const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 8_192, 65_535]);
 
-export type DnsRegistry = Pick<RegistryService, "resolve" | "reading" | "knowledge">;
+export type DnsRegistry = Pick<RegistryService, "placeOf" | "resolve" | "reading" | "knowledge">;
 
 export type ListReplicas = () => readonly ReplicaAddress[];
 
@@ -117,14 +118,14 @@ export class DnsResponder {
       // An empty list causes SERVFAIL, so the resolver tries another server instead of using an incomplete list.
       if (!this.#registry.knowledge.canServe) return [];
       this.#registry.reading({ kind: "dns", caller }, service)();
-      return this.#listOf(view, tag);
+      return this.#listOf(view, tag, this.#registry.placeOf(caller));
     } catch (error) {
       if (isMissingService(error)) return service === SERVERS && tag === "" ? this.#servers() : [];
       throw error;
     }
   }
 
-  #listOf(view: ServiceView, tag: string): readonly DnsEndpoint[] {
+  #listOf(view: ServiceView, tag: string, place: ReaderPlace): readonly DnsEndpoint[] {
     let listed = this.#listed.get(view);
     const version = Math.max(view.version, view.serviceVersion);
     if (listed?.version !== version) {
@@ -133,9 +134,11 @@ export class DnsResponder {
     }
     const { byTag } = listed;
     if (byTag.size > MAX_CACHED_TAGS) byTag.clear();
+    const key = `${place.name} ${tag}`;
     const endpoints =
-      byTag.get(tag) ?? toDnsEndpoints(view.endpoints(), compiledRulesOf(view).rules, tag);
-    byTag.set(tag, endpoints);
+      byTag.get(key) ??
+      toDnsEndpoints(view.endpoints().filter(place.reaches), compiledRulesOf(view).rules, tag);
+    byTag.set(key, endpoints);
     return endpoints;
   }
 
