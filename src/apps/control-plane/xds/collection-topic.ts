@@ -15,7 +15,7 @@ import type {
 
 export interface CollectionContent {
   readonly members: readonly GroupMember[];
-  readonly keepsDraining: boolean;
+  readonly keepsDraining: readonly RegistrationId[];
   readonly sessionsAt: readonly RegistrationId[];
 }
 
@@ -39,7 +39,7 @@ export class CollectionTopic<Subscription> implements XdsTopic<Subscription> {
   readonly #log = new MemberLog();
   /** The inputs of each member's encoding, by member name. Used to skip encoding unchanged members. */
   #encodedFrom = new Map<string, string>();
-  #drains: Omit<CollectionContent, "members"> = { keepsDraining: false, sessionsAt: [] };
+  #drains: Omit<CollectionContent, "members"> = { keepsDraining: [], sessionsAt: [] };
   #isMade = false;
   readonly #answers = new Map<string, EncodedXdsResponse>();
 

@@ -12,7 +12,7 @@ import type {
 
 export interface TopicContent {
   readonly resource: XdsResource;
-  readonly keepsDraining?: boolean;
+  readonly keepsDraining?: readonly RegistrationId[];
   readonly sessionsAt?: readonly RegistrationId[];
   readonly isProvisional?: boolean;
 }
@@ -78,7 +78,7 @@ export class ResourceTopic<Subscription> implements XdsTopic<Subscription> {
     const {
       resource,
       sessionsAt,
-      keepsDraining = false,
+      keepsDraining = [],
       isProvisional = false,
     } = this.#options.make(kind);
     const { version: contentVersion } = resource;

@@ -26,10 +26,10 @@ const RETURNING = -2;
 
 /** The draining processes in one client's endpoint list. Most subscriptions never have any. */
 interface Drains {
-  /** Whether the last endpoint list that was sent has draining endpoints, because no others exist. */
-  readonly isSent: boolean;
-  /** Whether the client's acknowledged list contains draining endpoints, because no others exist. */
-  keepsOldEndpoints: boolean;
+  /** The draining registrations that serve in the last endpoint list that was sent, because no others exist. */
+  readonly sent: readonly RegistrationId[];
+  /** The same registrations in the list that the client has acknowledged. */
+  kept: readonly RegistrationId[];
   /** The draining registrations that the last endpoint list kept for their sticky sessions. */
   readonly listed: readonly RegistrationId[];
   /** When the client stopped sending sticky requests to each process; `undefined` while it may still send them. */
@@ -68,7 +68,11 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
   }
 
   get keepsOldEndpoints(): boolean {
-    return this.#drains?.keepsOldEndpoints === true;
+    return this.keptRegistrations.length > 0;
+  }
+
+  get keptRegistrations(): readonly RegistrationId[] {
+    return this.#drains?.kept ?? NONE;
   }
 
   get agentId(): string {
@@ -87,10 +91,10 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
   /** Records an update as sent. @returns false if the client already has this content or is receiving it */
   recordSent({ contentVersion, keepsDraining, sessionsAt = NONE }: TopicUpdate): boolean {
     this.sentVersion = this.topic.view?.version ?? 0;
-    this.#firstVersion ??= keepsDraining ? -1 : this.sentVersion;
-    if (keepsDraining || sessionsAt.length > 0 || this.#drains !== undefined) {
-      const { keepsOldEndpoints = false, leftAtMs = new Map() } = this.#drains ?? {};
-      this.#drains = { isSent: keepsDraining, keepsOldEndpoints, listed: sessionsAt, leftAtMs };
+    this.#firstVersion ??= keepsDraining.length > 0 ? -1 : this.sentVersion;
+    if (keepsDraining.length + sessionsAt.length > 0 || this.#drains !== undefined) {
+      const { kept = NONE, leftAtMs = new Map() } = this.#drains ?? {};
+      this.#drains = { sent: keepsDraining, kept, listed: sessionsAt, leftAtMs };
       for (const id of sessionsAt) leftAtMs.set(id, undefined);
     }
     if (contentVersion === this.contentVersion) return false;
@@ -101,8 +105,8 @@ export class XdsSubscription extends AppliedVersions implements ServiceAgent {
   acknowledged(nowMs: number): void {
     this.applied(this.sentVersion, nowMs);
     if (this.#drains === undefined) return;
-    const { isSent, listed, leftAtMs: left } = this.#drains;
-    this.#drains.keepsOldEndpoints = isSent;
+    const { sent, listed, leftAtMs: left } = this.#drains;
+    this.#drains.kept = sent;
     for (const [id, atMs] of left) {
       if (atMs === undefined && !listed.includes(id)) left.set(id, nowMs);
       else if (nowMs - (atMs ?? nowMs) >= CALLS_END_WITHIN_MS) left.delete(id);

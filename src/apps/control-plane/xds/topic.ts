@@ -25,8 +25,8 @@ export interface TopicUpdate {
   readonly resources: readonly XdsResource[];
   /** The names of removed resources. */
   readonly removed: readonly string[];
-  /** Whether draining endpoints are listed because no others exist. */
-  readonly keepsDraining: boolean;
+  /** The draining registrations that are listed because no others exist. */
+  readonly keepsDraining: readonly RegistrationId[];
   /** The draining registrations that stay listed to serve their sticky sessions. */
   readonly sessionsAt?: readonly RegistrationId[] | undefined;
   /** Whether the endpoint list is empty while a host name lookup is pending. */

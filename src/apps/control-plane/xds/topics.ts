@@ -343,7 +343,7 @@ function policyTextOf({ defaults }: ServiceView): string {
 }
 
 /** The update flags of a topic that never changes. */
-const FINAL = { keepsDraining: false, isProvisional: false };
+const FINAL = { keepsDraining: [], isProvisional: false };
 
 const TRAFFIC: Readonly<Record<Protocol, TrafficKind>> = {
   http1: "http",

@@ -315,6 +315,27 @@ test("a version with the weight 0 does not replace a draining instance", async (
   expect((await drain.result).outcome).toBe("safe");
 });
 
+test("a rule's last instance keeps serving in its drain, and delays no other drain", async () => {
+  const rules = [{ name: "beta", backends: [{ subset: { version: "v2" } }] }];
+  const route = { kind: "Route", namespace: "default", name: "orders", etag: "", source: "" };
+  const request = { isValidateOnly: false, requestId: "", changedBy: "ann", etag: "" };
+  await plane.resources.apply([{ ...route, spec: JSON.stringify({ rules }) }], request);
+  register(1, 3);
+  registerAs(2, { metadata: new Map([["version", "v2"]]), registrationId: "beta" as never });
+  const names = ["default/orders~beta"];
+  const client = new XdsTestClient(plane).ask("endpoints", ...names).ack("endpoints", "", names);
+  const drainOf = (id: string) =>
+    plane.replica.drain(aLeaseKey(id), 0, new AbortController().signal);
+  for (const id of ["i2", "i1"]) await drainOf(id);
+  client.ack("endpoints", "", names);
+  clock.advance(11_000);
+  expect(client.endpoints).toBe("0 10.0.0.2:8080*100");
+  expect([(await drainOf("i1")).outcome, (await drainOf("i2")).outcome]).toEqual([
+    "safe",
+    "deadline",
+  ]);
+});
+
 function startMaintenance(deadlineMs: number) {
   const request = { target: aLeaseKey("i1"), reason: "" };
   const { signal } = new AbortController();

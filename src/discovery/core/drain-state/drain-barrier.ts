@@ -17,6 +17,8 @@ export interface ServiceAgent {
   readonly ackedVersion: number;
   /** Whether the agent retains earlier endpoints despite acknowledging a newer version. */
   readonly keepsOldEndpoints?: boolean;
+  /** The registrations that it retains, such as the last one of a rule. Default: any. */
+  readonly keptRegistrations?: readonly RegistrationId[];
   /** Whether the agent's first update is delayed until this replica catches up with what the agent has seen. */
   readonly isWaiting?: boolean;
   /** The time since the agent disconnected; omitted while it is connected. */
@@ -129,14 +131,15 @@ function whyPending(
   } = agent;
   if (agent.hasSessionsAt?.(registrationId) === true) return { cause: "sessions" };
   const calls = outSince === undefined ? undefined : agent.callsBefore?.(neededVersion);
-  if (calls !== undefined && calls !== "running" && agent.keepsOldEndpoints !== true)
-    return undefined;
+  const isKept =
+    agent.keepsOldEndpoints === true && agent.keptRegistrations?.includes(registrationId) !== false;
+  if (calls !== undefined && calls !== "running" && !isKept) return undefined;
   if (agoMs !== undefined) return { cause: "agent-disconnected", agoMs, waitMs };
   if (agent.isWaiting === true) return { cause: "agent-ahead-of-replica" };
   if (outSince === undefined) return undefined;
   if (acked < neededVersion)
     return { cause: "update-not-acknowledged", acked, needed: neededVersion };
-  if (agent.keepsOldEndpoints === true) return { cause: "old-endpoints-kept" };
+  if (isKept) return { cause: "old-endpoints-kept" };
   if (calls === "running") return { cause: "xds-calls" };
   const count = agent.inFlightTo({ id, registrationId });
   if (count === undefined) return hasEnded ? undefined : { cause: "requests-not-reported" };

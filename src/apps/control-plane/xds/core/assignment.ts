@@ -64,8 +64,8 @@ export function hasSpareEndpoint(endpoints: readonly Endpoint[]): boolean {
 
 export interface EndpointAssignment {
   readonly groups: readonly EndpointGroup[];
-  /** Whether only draining endpoints are left, so that clients keep calling them. */
-  readonly keepsDraining: boolean;
+  /** The draining registrations that clients keep calling, because no other endpoints are left. */
+  readonly keepsDraining: readonly RegistrationId[];
   /** The draining registrations that stay listed to serve their sticky sessions. */
   readonly sessionsAt: readonly RegistrationId[];
 }
@@ -113,7 +113,7 @@ export function endpointAssignmentOf(
   const isDraining = ({ endpoint }: EndpointShare): boolean => endpoint.state === "draining";
   return {
     groups: withoutGaps([...groups.values()]),
-    keepsDraining: serving.some(isDraining),
+    keepsDraining: serving.filter(isDraining).map(({ endpoint }) => endpoint.registrationId),
     sessionsAt: staying.filter(isDraining).map(({ endpoint }) => endpoint.registrationId),
   };
 }
