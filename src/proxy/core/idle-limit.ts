@@ -24,8 +24,11 @@ export class IdleLimit {
     return idleMs <= this.#limitMs;
   }
 
-  /** Records that the server has kept a connection open for at least this time. */
-  survived(idleMs: number): void {
-    if (this.learns) this.#limitMs = Math.max(this.#limitMs, idleMs - MARGIN_MS);
+  /**
+   * Records that the server has kept a connection open.
+   * @param seconds counted by a timer. A clock would include a pause of this process, after which a close is not yet known.
+   */
+  survived(seconds: number): void {
+    if (this.learns) this.#limitMs = Math.max(this.#limitMs, seconds * 1_000 - MARGIN_MS);
   }
 }

@@ -7,7 +7,7 @@ import {
 import type { PoolTlsSupport } from "../connections/endpoint-socket.ts";
 import { PoolPermits } from "../connections/pool-permits.ts";
 import type { PoolWaitState } from "../connections/pool-wait.ts";
-import { type ConnectionPool, SWEEP_INTERVAL_MS } from "../connections/pools-by-process.ts";
+import type { ConnectionPool } from "../connections/pools-by-process.ts";
 import { IdleLimit } from "../core/idle-limit.ts";
 import { PoolWaitQueue, type QueuedRequest } from "../core/pool-waiters.ts";
 import type { AttemptLimits } from "../exchange.ts";
@@ -199,8 +199,7 @@ export class Http1Pool
     if (this.#permits.mustYield(false)) this.#exemptStreams();
     for (const shared of this.#shared.values()) shared.closeIfUnused();
     for (const connection of this.#idle.splice(0)) {
-      // Sweeps are counted instead of time, because a close is not yet known right after a pause of this process.
-      this.#idleLimit.survived(connection.idleSweeps * SWEEP_INTERVAL_MS);
+      this.#idleLimit.survived(connection.idleSweeps);
       connection.idleSweeps++;
       if (connection.idleSweeps >= connection.maxIdleSweeps) connection.destroy();
       else this.#idle.push(connection);

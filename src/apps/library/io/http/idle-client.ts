@@ -9,6 +9,7 @@ export class IdleAwareClient extends UndiciClient {
   readonly #limit: IdleLimit;
   #socket: Socket | undefined;
   #idleSinceMs = 0;
+  #watch: NodeJS.Timeout | undefined;
 
   /** @param options the options of the pool, whose `connect` is a function */
   constructor(origin: URL, options: Client.Options, limit: IdleLimit) {
@@ -23,9 +24,8 @@ export class IdleAwareClient extends UndiciClient {
         }),
     });
     this.#limit = limit;
-    this.on("drain", () => {
-      this.#idleSinceMs = performance.now();
-    });
+    this.on("drain", () => this.#becameIdle());
+    this.on("disconnect", () => clearInterval(this.#watch));
   }
 
   /** The pool calls this method only while the connection carries no request. */
@@ -33,11 +33,18 @@ export class IdleAwareClient extends UndiciClient {
     options: Dispatcher.DispatchOptions,
     handler: Dispatcher.DispatchHandler,
   ): boolean {
-    if (this.#socket?.destroyed === false && !IDEMPOTENT_METHODS.has(options.method)) {
-      const idleMs = performance.now() - this.#idleSinceMs;
-      if (!this.#limit.allows(idleMs)) this.#socket.destroy();
-      this.#limit.survived(idleMs);
-    }
+    clearInterval(this.#watch);
+    const isWrite = !IDEMPOTENT_METHODS.has(options.method);
+    if (isWrite && !this.#limit.allows(performance.now() - this.#idleSinceMs))
+      this.#socket?.destroy();
     return super.dispatch(options, handler);
+  }
+
+  #becameIdle(): void {
+    this.#idleSinceMs = performance.now();
+    clearInterval(this.#watch);
+    if (!this.#limit.learns || this.#socket?.destroyed !== false) return;
+    let seconds = 0;
+    this.#watch = setInterval(() => this.#limit.survived(seconds++), 1_000).unref();
   }
 }
