@@ -45,6 +45,34 @@ test("a client goes on only when the disk has taken all that it has sent", async
   expect(events).toEqual(["written", "written", "written", "resumed"]);
 });
 
+test.each([
+  { bytesPerStep: [9_000, 9_000, 10], seconds: 15 },
+  { bytesPerStep: Array(12).fill(9_000), seconds: 60 },
+])(
+  "a body that stalls or goes on too long is streamed after $seconds s",
+  async ({ bytesPerStep }) => {
+    const clock = new FakeClock();
+    const usage = { bodies: 0, memoryBytes: 0, diskBytes: 0 };
+    const spool = new BodySpool({ memory: 1e6, disk: 0 }, usage, async () => aDisk(0) as never);
+    const lengths: unknown[] = [];
+    const beginSending = (length: unknown) => lengths.push(length);
+    const buffer = new BodyBuffer({ beginSending, forward: () => false } as never, {
+      clock,
+      spool,
+      patience: { bytes: 1e6, stallMs: 5_000, totalMs: 60_000 },
+      received() {},
+      diskFailed() {},
+    });
+    for (const bytes of bytesPerStep) {
+      expect(lengths).toEqual([]);
+      buffer.add(Buffer.alloc(bytes));
+      clock.advance(5_000);
+      await new Promise(setImmediate);
+    }
+    expect(lengths).toEqual([undefined]);
+  },
+);
+
 /** A disk that refuses every write from the `failsAt`-th on. */
 function aDisk(failsAt: number) {
   let content = Buffer.alloc(0);
@@ -91,7 +119,7 @@ test("a body that may be streamed arrives whole, whenever time, room or the disk
     const buffer = new BodyBuffer(exchange, {
       clock,
       spool,
-      patience: { bytes, waitMs: 1_000, isExtended: false },
+      patience: { bytes, stallMs: 1_000, totalMs: 1_000 },
       received: (reception) => events.push(reception),
       diskFailed() {},
     });

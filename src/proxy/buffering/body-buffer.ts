@@ -60,9 +60,9 @@ export class BodyBuffer {
   constructor(exchange: BufferedExchange, options: BodyBufferOptions) {
     this.#exchange = exchange;
     this.#options = options;
-    const waitMs = options.patience?.waitMs;
-    if (waitMs === undefined) this.#watchPace();
-    else this.#watchWait(waitMs);
+    const { patience } = options;
+    if (patience?.stallMs === undefined) this.#watchPace();
+    else this.#watchStall(patience.stallMs, patience.totalMs);
   }
 
   get isReceiving(): boolean {
@@ -190,11 +190,10 @@ export class BodyBuffer {
     });
   }
 
-  /** A client that has stopped, or only trickles, may be waiting for the response to what it has sent. */
-  #watchWait(waitMs: number): void {
-    this.#cancelTimer = startPeerTimeout(this.#options.clock, waitMs, () => {
-      if (this.#options.patience?.isExtended && this.#pace.isMoving(waitMs))
-        this.#watchWait(waitMs);
+  #watchStall(stallMs: number, leftMs: number): void {
+    this.#cancelTimer = startPeerTimeout(this.#options.clock, stallMs, () => {
+      if (leftMs > stallMs && this.#pace.isMoving(stallMs))
+        this.#watchStall(stallMs, leftMs - stallMs);
       else this.#stopReceiving();
     });
   }

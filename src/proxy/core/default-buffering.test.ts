@@ -2,7 +2,8 @@ import { expect, test } from "vitest";
 import { patienceFor } from "./default-buffering.ts";
 
 test.each<[Record<string, string>, number | "until complete" | "not at all"]>([
-  [{ "content-length": "33554432" }, "until complete"],
+  [{ "content-length": "33554432", "content-type": "text/xml" }, "until complete"],
+  [{ "content-length": "32767", "content-type": "application/x-rtsp-tunnelled" }, 5_000],
   [{ "content-length": "33554433" }, "not at all"],
   [{ "content-length": "10", expect: "100-continue" }, "not at all"],
   [{ "content-type": "application/json", trailer: "x-sum" }, "not at all"],
@@ -17,7 +18,7 @@ test.each<[Record<string, string>, number | "until complete" | "not at all"]>([
   [{ "content-type": "application/json-seq" }, 1_000],
   [{ "content-type": "application/x-ndjson" }, 1_000],
   [{}, 1_000],
-])("a gateway waits for a body with the headers %j: %s", (headers, expected) => {
+])("a gateway waits for a stalled body with the headers %j: %s", (headers, expected) => {
   const patience = patienceFor({ header: (name) => headers[name] ?? "" });
-  expect(patience ? (patience.waitMs ?? "until complete") : "not at all").toBe(expected);
+  expect(patience ? (patience.stallMs ?? "until complete") : "not at all").toBe(expected);
 });

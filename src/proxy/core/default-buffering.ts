@@ -11,18 +11,25 @@ export const DEFAULT_BUFFER: BufferSpec = { memory: 2 ** 20 };
 /** The limits after which a body that is still incomplete is streamed. */
 export interface Patience {
   readonly bytes: number;
-  /** The time after which the client is assumed to wait for the response; `undefined` for never. */
-  readonly waitMs: number | undefined;
-  /** Whether the wait starts again while the body keeps arriving. */
-  readonly isExtended: boolean;
+  /** A client that stalls for this time may be waiting for the response. `undefined`: such a client gets 408 in the end. */
+  readonly stallMs: number | undefined;
+  /** A body that lasts this long may be a stream. A multiple of `stallMs`. */
+  readonly totalMs: number;
 }
 
 /** Covers photos and attachments. nginx refuses more than 1 MiB by default. */
 const MAX_BYTES = 32 * 2 ** 20;
 
-const FOR_DECLARED_LENGTH: Patience = { bytes: MAX_BYTES, waitMs: undefined, isExtended: true };
-const FOR_DOCUMENTS: Patience = { bytes: MAX_BYTES, waitMs: 5_000, isExtended: true };
-const FOR_POSSIBLE_STREAMS: Patience = { bytes: MAX_BYTES, waitMs: 1_000, isExtended: false };
+const WITH_LENGTH = {
+  document: { bytes: MAX_BYTES, stallMs: undefined, totalMs: Number.POSITIVE_INFINITY },
+  // Some tunnels, such as RTSP over HTTP, declare a length that they never reach.
+  other: { bytes: MAX_BYTES, stallMs: 5_000, totalMs: Number.POSITIVE_INFINITY },
+};
+
+const WITHOUT_LENGTH = {
+  document: { bytes: MAX_BYTES, stallMs: 5_000, totalMs: 60_000 },
+  other: { bytes: MAX_BYTES, stallMs: 1_000, totalMs: 1_000 },
+};
 
 /** The media types that an application reads as a whole: forms, JSON and XML, except in streaming protocols. */
 const DOCUMENT =
@@ -33,9 +40,9 @@ export function patienceFor(request: { header(name: string): string }): Patience
   // Buffering would drop the trailers.
   if (request.header("trailer") !== "") return undefined;
   const length = request.header("content-length");
-  if (length === "")
-    return DOCUMENT.test(request.header("content-type")) ? FOR_DOCUMENTS : FOR_POSSIBLE_STREAMS;
+  const kind = DOCUMENT.test(request.header("content-type")) ? "document" : "other";
+  if (length === "") return WITHOUT_LENGTH[kind];
   // With `Expect`, the instance may refuse the body before the client sends it.
   const streams = Number(length) > MAX_BYTES || request.header("expect") !== "";
-  return streams ? undefined : FOR_DECLARED_LENGTH;
+  return streams ? undefined : WITH_LENGTH[kind];
 }

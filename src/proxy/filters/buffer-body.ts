@@ -58,7 +58,9 @@ export const open: FilterFactory<"bufferBody"> = ({ spec, rule }, runtime) => {
     if (usage.bodies >= MAX_BODIES && exchange.isUploaded !== true) {
       diskFailed("no-room");
       // A body with a length arrives whole even if it is streamed.
-      return isDefault && patience?.waitMs === undefined ? undefined : responses["no-room"];
+      return isDefault && exchange.header("content-length") !== ""
+        ? undefined
+        : responses["no-room"];
     }
     filterContext.change(AS_ONE_MESSAGE);
     return new Promise((resolve) => {

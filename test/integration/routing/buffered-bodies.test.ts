@@ -212,7 +212,7 @@ describe.each(["http1", "http2"] as const)("with an %s client", (name) => {
     test("a slow upload occupies no instance, but a huge one, one with Expect and one with trailers stream", async () => {
       const { address, heads } = await anEchoSite();
       const requests = {
-        slow: { "content-length": 500_000 },
+        slow: { ...JSON_TYPE, "content-length": 500_000 },
         huge: { "content-length": 5 * 2 ** 30 },
         expecting: { "content-length": 500_000, expect: "100-continue" },
         trailing: { ...JSON_TYPE, trailer: "x-sum" },
