@@ -35,7 +35,7 @@ export class BufferedStream implements BufferedExchange {
     const { stream, request } = this.#host;
     if (stream.isClosed) this.buffer.fail("client-gone");
     if (!this.buffer.isReceiving) return;
-    if (request.hasExpectation && !stream.hasPeerEnded) stream.headers(CONTINUE, false);
+    if (request.hasExpectation && !stream.hasPeerEnded) stream.headers(CONTINUE, false, true);
     for (const piece of received) this.take(piece, false);
     if (stream.hasPeerEnded) this.buffer.end();
   }

@@ -208,7 +208,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     if (isHead && added !== undefined) {
       for (const value of added.values) bytes = appendHeaderBlockField(bytes, added.name, value);
     }
-    stream.headers(bytes, isEnd);
+    stream.headers(bytes, isEnd, !this.#order.hasHead);
     if (isEnd) this.#finish();
   }
 

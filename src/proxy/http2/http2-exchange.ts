@@ -21,6 +21,7 @@ import { addDateIfPublic, type Refusal } from "../http1-parser/refusal.ts";
 import { type EndpointPools, speaksHttp2 } from "../relay/endpoint-pools.ts";
 import { chooseReportFormat } from "../relay/report-format.ts";
 import { UploadRateMonitor } from "../relay/upload-rate-monitor.ts";
+import { IDEMPOTENT_METHODS } from "../request/failures.ts";
 import { copyOfStream, TranslatedAttempt } from "../translation/translated-attempt.ts";
 import { withSchemeOf } from "./block-fields.ts";
 import { isBodyLengthMismatch, UNKNOWN_LENGTH } from "./body-length.ts";
@@ -197,9 +198,18 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamHandler {
   reject(status: number, reason: ReasonFlag, message: string, seenAs?: ForwardedFailureKind): void {
     this.grpcStatus = grpcCodeOfRefusal(status);
     if (seenAs === "not-sent") this.stream.reset(REFUSED_STREAM);
-    // Do not reset a gRPC call: its client would report INTERNAL, but a broken connection should be UNAVAILABLE.
-    else if (seenAs === "broken" && !this.request.isGrpc) this.stream.reset(INTERNAL_ERROR);
+    else if (seenAs === "broken" && this.#understandsReset) this.stream.reset(INTERNAL_ERROR);
     else this.#refuse({ status, reason, message });
+  }
+
+  /**
+   * A gRPC client would report a reset as INTERNAL instead of UNAVAILABLE, and OkHttp would repeat even a POST. A proxy,
+   * which sets forwarding headers, and a member of the mesh turn a reset into an error of their own.
+   */
+  get #understandsReset(): boolean {
+    if (this.request.isGrpc) return false;
+    if (IDEMPOTENT_METHODS.has(this.method) || this.caller?.id) return true;
+    return this.clientForwarding().some(([, value]) => value !== "");
   }
 
   revoke(message: string): void {

@@ -61,7 +61,7 @@ export class Http2Stream {
   hasPeerEnded = false;
   /** Whether the stream is closed in both directions. */
   isClosed = false;
-  /** Whether this side has sent headers. */
+  /** Whether this side has sent the head of its final response, or of its request. */
   isAnswered = false;
   /** The timer tick at which the stream times out and `overdue` is called. */
   dueTick = Number.POSITIVE_INFINITY;
@@ -94,9 +94,9 @@ export class Http2Stream {
     return this.#held.length > 0;
   }
 
-  headers(block: Buffer, isEnd: boolean): void {
+  headers(block: Buffer, isEnd: boolean, isInterim = false): void {
     if (this.isClosed) return;
-    this.isAnswered = true;
+    this.isAnswered ||= !isInterim;
     if (this.#held.length > 0) {
       // Headers after data are always trailers.
       this.#last = block;

@@ -7,7 +7,7 @@ import { encodeResponseBlock } from "../http2/response-block.ts";
 
 /** Receives a response in the form of HTTP/2. */
 export interface TranslatedResponseSink {
-  headers(block: Buffer, isEnd: boolean): void;
+  headers(block: Buffer, isEnd: boolean, isInterim?: boolean): void;
   /** @param bytes valid only during the call. */
   data(bytes: Buffer, from: number, to: number, isEnd: boolean): void;
 }
@@ -45,7 +45,7 @@ export class Http1ResponseTranslator {
     const isInterim = head.status < 200;
     if (!isInterim) this.#body = head.newBody();
     this.isDone = this.#body?.isDone ?? false;
-    this.#user.headers(blockOf(String(head.status), text), this.isDone);
+    this.#user.headers(blockOf(String(head.status), text), this.isDone, isInterim);
     return at + text.length;
   }
 

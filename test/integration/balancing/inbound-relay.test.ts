@@ -1,4 +1,6 @@
+import { once } from "node:events";
 import { request as httpRequest } from "node:http";
+import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
@@ -113,7 +115,10 @@ test("a POST that the program has read before it crashed gets 502, with or witho
   // A calling agent reports the failure itself, and so names the instance.
   const proxy = await proxyTo([inbound]);
   expect(await sendRaw(proxy.port, post)).toMatch(/x-weir-reason: UR.*orders-0 at .*: it closed/s);
-  expect(crashing.connectionCount).toBe(2);
+  const session = connectHttp2(`http://127.0.0.1:${inbound}`);
+  onTestFinished(() => session.destroy());
+  const [head] = await once(session.request({ ":method": "POST" }).end().resume(), "response");
+  expect([head[":status"], crashing.connectionCount]).toEqual([502, 3]);
 });
 
 test("a client that requests a load report gets only the agent's report, even if the program sends its own", async () => {

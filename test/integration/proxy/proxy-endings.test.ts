@@ -206,15 +206,23 @@ test("the agent does not retry a POST that fails on a reused connection, and res
 });
 
 test("a proxy that stops responds to an open POST, and closes the connection of an open GET", async () => {
-  const endpoint = await startRawEndpoint(() => {});
+  const endpoint = await startRawEndpoint((socket, text) => {
+    if (text.startsWith("POST /hinted") && socket.bytesWritten === 0)
+      socket.write("HTTP/1.1 103 Early Hints\r\n\r\n");
+  });
   const proxy = await proxyTo(endpoint.port);
   const [write, read] = [client(proxy.port), client(proxy.port)];
   write.socket.write(`POST / HTTP/1.1\r\n${HOST}Content-Length: 3\r\n\r\npay`);
   read.socket.write(GET);
   const session = connectHttp2(`http://127.0.0.1:${proxy.port}`).on("error", () => {});
   onTestFinished(() => session.destroy());
-  const stream = session.request({ ":method": "POST", ":authority": "orders.weir" });
+  const stream = session.request({
+    ":method": "POST",
+    ":authority": "orders.weir",
+    ":path": "/hinted",
+  });
   const response = once(stream.end("pay").resume(), "response");
+  await once(stream, "headers");
   await waitUntil(() => expect(endpoint.received.match(/HTTP\/1\.1/g)).toHaveLength(3));
   await Promise.all([proxy.listener.stop(100), closed(write.socket), closed(read.socket)]);
   const [head] = await response;
