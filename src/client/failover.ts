@@ -17,7 +17,7 @@ const IS_REPEATABLE: {
     listTraffic: true,
   },
   // Backup calls are not repeated, because a backup exists only on the replica that created it.
-  backups: { createBackup: false, readBackup: false, repairStore: false },
+  backups: { createBackup: false, readBackup: false, repairStore: false, addBackupKey: true },
   discovery: { explain: true, resolve: true },
   gateways: { reportGateway: true },
   identity: {

@@ -1,5 +1,6 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { natsPinOf } from "../../src/apps/control-plane/identity/io/bus/nats-keys.ts";
@@ -7,6 +8,7 @@ import { verifyRevocationList } from "../../src/apps/control-plane/identity/io/r
 import { LocalAuthority } from "../../src/apps/control-plane/identity/io/state/local-authority.ts";
 import { readIdentity } from "../../src/identity/member/identity-folder.ts";
 import { identityInCertificate } from "../../src/identity/tls/peer-identity.ts";
+import { aTerminal } from "../support/programs/commands.ts";
 
 /** The output of `weir init` and `weir ca rotate --state-dir`. Its keys are for tests only. */
 const FOLDER = fileURLToPath(new URL("fixtures/e864216", import.meta.url));
@@ -48,4 +50,18 @@ test("a replica's stored NATS membership loads, and still matches the fingerprin
   expect(authority.replicas.map(({ nats }) => nats)).toEqual([
     { name, pin, address: "192.0.2.1:7400" },
   ]);
+});
+
+test("a backup of release 0.4 restores a secured mesh together with a copy of the replica's key", async () => {
+  const folder = fileURLToPath(new URL("fixtures/719327a3f", import.meta.url));
+  const terminal = aTerminal();
+  cpSync(join(folder, "backup"), join(terminal.folder, "saved"), { recursive: true });
+  expect(await terminal.run("restore saved --state-dir state")).toMatchObject({
+    exit: 0,
+    err: expect.stringContaining("next, copy this replica's replica-key.pem into state"),
+  });
+  cpSync(join(folder, "replica-key.pem"), join(terminal.folder, "state/replica-key.pem"));
+  await terminal.run("init --state-dir state");
+  await terminal.server("--state-dir", "state");
+  expect((await terminal.run("get access orders -o yaml")).out).toContain("web");
 });

@@ -167,7 +167,7 @@ function storageOf(
     resourceStore,
     fileProblems: () => stateFiles?.problems ?? [],
     async copyState() {
-      const files = await stateFiles?.copy(["snapshot", "alarms", "consul", "authority"]);
+      const files = await stateFiles?.copy(["snapshot", "alarms", "consul"]);
       return new Map([...(files ?? []), await resourceFileOf(resourceStore)]);
     },
   };

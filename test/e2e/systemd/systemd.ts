@@ -204,8 +204,7 @@ async function rebuild({ machines, operator }: Site): Promise<void> {
 async function backUp({ machines, operator }: Site): Promise<void> {
   await operator.run(machines[0], "rm -rf /backup/*");
   await operator.follow("backup", [machines[0]]);
-  for (const machine of machines)
-    await operator.follow("save-key", [machine], { "cp-1": machine.name });
+  await operator.follow("save-identity", [machines[0]]);
 }
 
 async function restore(site: Site): Promise<void> {

@@ -51,6 +51,7 @@ export const GRPC_METHOD_RIGHTS: Record<
   "weir.v1.ResourceService/WaitForResource": { verb: "list", request: { name } },
   "weir.v1.ResourceService/ListResourceKinds": { verb: "list", request: {} },
   "weir.v1.BackupService/CreateBackup": { verb: "admin", request: {} },
+  "weir.v1.BackupService/AddBackupKey": { verb: "identity", request: {} },
   "weir.v1.BackupService/ReadBackup": { verb: "admin", request: {} },
   "weir.v1.BackupService/RepairStore": { verb: "admin", request: {} },
   "weir.v1.RouteService/ExplainRoute": { verb: "list", request: { service: "orders" } },

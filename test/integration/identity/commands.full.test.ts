@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
@@ -73,8 +73,6 @@ test("a secure mesh set up with the CLI can be restored from a backup", async ()
 
   await server.end();
   await run("restore saved --state-dir second");
-  expect((await run("server --state-dir second")).err).toContain("replica-key.pem is missing");
-  cpSync(join(cwd, "first/replica-key.pem"), join(cwd, "second/replica-key.pem"));
   await serve("second");
   expect((await run("whoami --identity .weir/agent/identity")).out).toContain("svc/orders");
 }, 180_000);

@@ -1,4 +1,4 @@
-import { cpSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
@@ -35,18 +35,14 @@ class RunbookRunner {
   }
 
   async run(line: string, machine = "cp-1"): Promise<string> {
-    const [command, ...args] = line
+    const [, ...args] = line
       .replace(/ +#.*/, "")
       .replace("TOKEN", this.#token)
       .replace("nats://10.0.0.1:4222", this.#nats)
       .replace("/var/lib/weir", machine)
-      .replace(/ \/(backup|safe)/, " $1")
+      .replace(" /backup", " backup")
+      .replace("/safe/operator", ".weir/identity")
       .split(" ");
-    if (command === "cp") {
-      const [from = "", to = ""] = args;
-      cpSync(join(this.cwd, from), join(this.cwd, to, "replica-key.pem"));
-      return "";
-    }
     if (args[0] === "server" || args[0] === "agent") return this.#serve(args, machine);
     // Retry, because a new replica may not have reached NATS yet. `check` and `backup` exit with 1 to report findings.
     const weir = await waitUntil(line, async () => {
@@ -102,7 +98,6 @@ test("the commands of every security runbook work as documented", async () => {
   await site.run("weir join TOKEN --identity ann");
   await site.run("weir token create --role reader --name hers --bearer --identity ann");
   await site.run("weir backup /backup/last-night");
-  cpSync(join(site.cwd, "cp-1/replica-key.pem"), join(site.cwd, "safe/replica-key.pem"));
   expect(await site.follow("holder")).toMatch(/would be revoked.*is revoked.*reader hers/s);
 
   await first?.end();

@@ -2,7 +2,9 @@ import type { Command } from "commander";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { NO_IDENTITY } from "../../../shared/core/trust.ts";
 import {
+  accessSettingsOf,
   addClientOptions,
   type ConnectionOptions,
   controlPlaneAddresses,
@@ -24,6 +26,9 @@ const REVIVES =
 const EARLIER_RULES =
   "Access and Rights are those of the backup: a service that was restricted later is open until its rules are applied again";
 
+const NO_KEY =
+  "the replica runs an earlier release, whose backups restore the CA only together with its replica-key.pem; copy that file, or upgrade the replica";
+
 interface RestoreOptions extends ConnectionOptions {
   readonly stateDir?: string;
   readonly replicaId?: string;
@@ -31,7 +36,8 @@ interface RestoreOptions extends ConnectionOptions {
 }
 
 interface Outcome {
-  readonly saved: Map<string, string[]>;
+  /** `operators` can restore the replica's CA. It is unset if the replica has no CA. */
+  readonly saved: Map<string, { readonly files: string[]; readonly operators?: string[] }>;
   /** Why a replica is not in the backup, by its id or address. */
   readonly missing: Map<string, string>;
 }
@@ -49,11 +55,18 @@ export function defineBackup(
       if (missing.size > 0) verdict.exitCode = EXIT.failed;
       for (const [replica, why] of missing)
         context.terminal.say(printable(`the backup lacks ${replica}: ${why}`));
-      const replicas = Array.from(saved, ([replicaId, files]) => ({ replicaId, files }));
+      const replicas = Array.from(saved, ([replicaId, content]) => ({ replicaId, ...content }));
+      for (const { replicaId } of replicas.filter(({ operators }) => operators?.length === 0)) {
+        verdict.exitCode = EXIT.failed;
+        context.terminal.say(printable(`the backup lacks the key of ${replicaId}: ${NO_KEY}`));
+      }
       if (options.output === "json")
         return printJson(context, { replicas, missing: [...missing.keys()] });
-      for (const { replicaId, files } of replicas)
+      for (const { replicaId, files, operators = [] } of replicas) {
         context.terminal.out(`${printable(`saved ${replicaId}: ${files.join(", ")}`)}\n`);
+        if (operators.length > 0)
+          context.terminal.out(`${printable(`  encrypted for ${operators.join(", ")}`)}\n`);
+      }
     });
 }
 
@@ -84,12 +97,21 @@ export function defineRestore(command: Command, context: CliContext): void {
 
 async function restoreFiles(
   context: CliContext,
-  { replicaId, output }: RestoreOptions,
+  options: RestoreOptions,
   folder: string,
   stateDir: string,
 ): Promise<void> {
   const { terminal } = context;
-  const restored = await (await context.backupFolder(folder)).restore(replicaId, stateDir);
+  const { replicaId, output, identity = NO_IDENTITY } = options;
+  const backupKeys = (await context.localIdentity()).backupKeysOf(
+    accessSettingsOf(context, options),
+  );
+  const unlocking = { backupKeys, isRequired: identity !== NO_IDENTITY };
+  const restored = await (await context.backupFolder(folder)).restore(
+    replicaId,
+    stateDir,
+    unlocking,
+  );
   const hasCa = restored.files.includes("authority");
   const accepted = hasCa ? await (await context.localIdentity()).accepted(stateDir) : [];
   const pausedRegions = hasCa ? (await context.localIdentity()).regionsIn(stateDir) : [];
@@ -105,7 +127,7 @@ async function restoreFiles(
     terminal.out(`${printable(done)}\n`);
     if (hasCa) terminal.say([REVIVES, ...accepted.map(printable)].join("\n  "));
   }
-  if (hasCa) terminal.say(printable(`next, copy this replica's replica-key.pem into ${stateDir}`));
+  if (restored.lockedFor) terminal.say(printable(missingKeyText(restored.lockedFor, stateDir)));
   if (hasCa && (await context.localIdentity()).ownNatsMemberIn(stateDir) !== undefined) {
     terminal.say(
       "if the machines have new addresses, restore only this replica and rebuild the cluster from it before you start it:",
@@ -122,6 +144,12 @@ async function restoreFiles(
   terminal.say(
     "if JetStream was lost too, start the replicas, then run: weir restore --to-nats --server ADDRESS",
   );
+}
+
+function missingKeyText(operators: readonly string[], stateDir: string): string {
+  const copy = `copy this replica's replica-key.pem into ${stateDir}`;
+  if (operators.length === 0) return `next, ${copy}`;
+  return `the server cannot start without its key: empty ${stateDir} and restore again with the --identity of ${operators.join(" or ")}, or ${copy}`;
 }
 
 function explainPause({ terminal }: CliContext, regions: readonly string[]): void {
@@ -155,11 +183,16 @@ async function backUpAll(
 ): Promise<Outcome> {
   const outcome: Outcome = { saved: new Map(), missing: new Map() };
   const target = await context.backupFolder(folder);
+  const backupKey = await (await context.localIdentity()).backupKeyOf(
+    accessSettingsOf(context, options),
+  );
   const tryAt = (address: string): Promise<string> =>
     withApi(context, { ...options, server: [address] }, async (api) => {
-      const { replicaId, files } = await download(api);
-      if (!outcome.saved.has(replicaId)) await target.save(replicaId, files);
-      outcome.saved.set(replicaId, [...files.keys()]);
+      const { replicaId, files } = await download(api, backupKey);
+      if (!outcome.saved.has(replicaId)) {
+        const operators = await target.save(replicaId, files);
+        outcome.saved.set(replicaId, { files: [...files.keys()], ...(operators && { operators }) });
+      }
       return `another replica answers at ${address}`;
     }).catch((error: unknown) => {
       if (error instanceof MeshError) return error.message;
@@ -182,10 +215,15 @@ async function backUpAll(
   return outcome;
 }
 
-async function download({
-  backups,
-}: ControlPlaneApi): Promise<{ replicaId: string; files: Map<string, Uint8Array> }> {
-  const { backupId, replicaId, files: listed } = await backups.createBackup({}, LONG_CALL_MS);
+async function download(
+  { backups }: ControlPlaneApi,
+  backupKey: string,
+): Promise<{ replicaId: string; files: Map<string, Uint8Array> }> {
+  const {
+    backupId,
+    replicaId,
+    files: listed,
+  } = await backups.createBackup({ backupKey }, LONG_CALL_MS);
   const files = new Map<string, Uint8Array>();
   for (const { name, size } of listed) {
     const content = new Uint8Array(size);

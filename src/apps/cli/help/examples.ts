@@ -526,7 +526,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "weir restore": [
     [
       "Restore the state directory of the replica cp-1 before starting the replica",
-      "weir restore /backup/weir --state-dir /var/lib/weir --replica-id cp-1",
+      "weir restore /backup/weir --state-dir /var/lib/weir --replica-id cp-1 --identity operator",
     ],
     [
       "Restore lost JetStream data from a running replica",

@@ -21,6 +21,7 @@ import { SERVER_UNIT_STATE_DIR } from "../systemd/core/unit-text.ts";
 import { printable } from "../table.ts";
 import { givenFlags } from "../unused-flags/commands.ts";
 import { unusedFlagWarnings } from "../unused-flags/rule.ts";
+import { announceBackupKey } from "./backup-key.ts";
 import { addCaOptions, type CaOptions, readCaSettings } from "./ca-options.ts";
 import type {
   CreatedCluster,
@@ -267,7 +268,7 @@ function initLines(made: InitResult, stateDir: string, folder: string): string[]
   const head = [
     ...facts,
     "",
-    `Keep a copy of ${stateDir}/replica-key.pem. Backups do not contain this key, and cannot be restored without it.`,
+    `Keep a copy of ${folder} on another machine. Only an operator's identity restores the CA from a backup.`,
   ];
   const isUnit = resolve(stateDir) === SERVER_UNIT_STATE_DIR;
   if (cluster !== undefined && isUnit) return [...head, ...unitLines(cluster.token)];
@@ -337,6 +338,7 @@ export function defineJoin(command: Command, context: CliContext): void {
         const isNamed = options.server !== undefined || addresses.length === 0;
         const servers = isNamed ? controlPlaneAddresses(context, options) : addresses;
         const ids = await local.join({ join, joinTokenFile, joinPin }, folder, servers);
+        await announceBackupKey(context, { identity: folder, server: servers });
         context.terminal.out(
           `joined as ${ids.join(", ")}; the identity is in ${printable(folder)}\n`,
         );

@@ -1,3 +1,4 @@
+import type { ControlPlaneAccessSettings } from "../../../client/control-plane-access.ts";
 import type { SecurityMode } from "../../../shared/core/trust.ts";
 
 export interface CaSettings {
@@ -54,6 +55,10 @@ export interface LocalIdentityStore {
     searchPath: string | undefined,
   ): Promise<void>;
   hasIdentity(folder: string): boolean;
+  /** Returns the public backup key of a command's identity, or `""` unless that is a lasting identity of an operator. */
+  backupKeyOf(access: ControlPlaneAccessSettings): Promise<string>;
+  /** Returns the private backup keys in the folder of a command's identity. */
+  backupKeysOf(access: ControlPlaneAccessSettings): string[];
   /** Returns the SPIFFE IDs of the identity in `folder`, if this join token has created it. */
   joinedWith(folder: string, tokenId: string): string[] | undefined;
   /** Describes the CA in a state directory. */

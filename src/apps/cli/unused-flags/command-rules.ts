@@ -177,7 +177,14 @@ export const COMMAND_RULES: Readonly<Record<string, readonly Rule[]>> = {
   "region resume": [NO_NAMESPACE, JSON_OVERRIDDEN],
   regions: [NO_NAMESPACE, JSON_OVERRIDDEN],
   register: [{ flags: ["--drain-deadline", "--reclaim"], when: has("once"), why: "with --once" }],
-  restore: [NO_NAMESPACE, OFFLINE],
+  restore: [
+    NO_NAMESPACE,
+    {
+      flags: CONNECTION_FLAGS.filter((flag) => flag !== "--identity"),
+      when: lacks("toNats"),
+      why: "without --to-nats, because the command then changes only local files",
+    },
+  ],
   schema: [NO_NAMESPACE],
   security: [
     NO_NAMESPACE,

@@ -9,9 +9,11 @@ export interface Backup {
   readonly files: StateFilesCopy;
 }
 
-/** See `weir.v1.BackupService`. All methods need the right `admin`, and throw MeshError. */
+/** See `weir.v1.BackupService`. All methods need the right `admin`, or `identity` for a backup key, and throw MeshError. */
 export interface BackupService {
-  create(caller: Principal): Promise<Backup>;
+  /** @param backupKey the calling operator's public key, or `""` */
+  create(caller: Principal, backupKey: string): Promise<Backup>;
+  addKey(caller: Principal, backupKey: string): Promise<void>;
   read(caller: Principal, backupId: string, name: string, offset: number): Uint8Array;
   repairStore(caller: Principal): Promise<{ writtenCount: number; resourceCount: number }>;
 }

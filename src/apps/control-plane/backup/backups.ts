@@ -18,6 +18,14 @@ export interface BackupsOptions {
   readonly resources: Resources;
   /** Reads the current state files. Default: no files. */
   readonly copyState?: () => Promise<StateFilesCopy>;
+  /** `undefined` in a cluster without identities. */
+  readonly ca?: { readonly backups: CaCopier } | undefined;
+}
+
+interface CaCopier {
+  addKey(operator: Principal, backupKey: string): Promise<void>;
+  /** Returns the file `authority`, from which operators can restore the CA. */
+  copy(caller: Principal, backupKey: string): Promise<Uint8Array>;
 }
 
 /** Holds one copy of the state files while a client reads it, because the files themselves change every second. */
@@ -33,20 +41,30 @@ export class Backups implements BackupService {
     this.#options = options;
   }
 
-  async create(caller: Principal): Promise<Backup> {
+  async create(caller: Principal, backupKey: string): Promise<Backup> {
     this.#guard.allowAll(caller, "admin", "", "create a backup");
-    const { replicaId, snapshots, copyState, resources } = this.#options;
+    const { replicaId, snapshots, copyState, resources, ca } = this.#options;
+    // Whoever can decrypt a backup controls the CA, which the right `admin` does not allow.
+    if (ca !== undefined && backupKey !== "")
+      this.#guard.allowAll(caller, "identity", "", "add a backup key");
     const { state, history } = resources.store;
     if (history.lastRevision === 0 && !state.isWritable) {
       throw new MeshError("STORAGE_FAILED", `the backup could lack resources: ${state.problem}`);
     }
+    const authority = await ca?.backups.copy(caller, backupKey);
     // Write a new snapshot first, so that the backup includes the changes that are only in the journal.
     await snapshots.write();
     if (snapshots.failure !== "") throw new MeshError("STORAGE_FAILED", snapshots.failure);
-    const files = (await copyState?.()) ?? new Map();
+    const files = new Map(await copyState?.());
+    if (authority !== undefined) files.set("authority", authority);
     this.#latest = { backupId: crypto.randomUUID(), replicaId, files };
     this.#keep();
     return this.#latest;
+  }
+
+  async addKey(caller: Principal, backupKey: string): Promise<void> {
+    this.#guard.allowAll(caller, "identity", "", "add a backup key");
+    await this.#options.ca?.backups.addKey(caller, backupKey);
   }
 
   read(caller: Principal, backupId: string, name: string, offset: number): Uint8Array {

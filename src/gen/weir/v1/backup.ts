@@ -23,8 +23,23 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/backup.proto";
 
+/** The request of BackupService.AddBackupKey. */
+export interface AddBackupKeyRequest {
+  /** A P-256 public key, as base64-encoded SPKI. */
+  backupKey: string;
+}
+
+/** The response of BackupService.AddBackupKey. */
+export interface AddBackupKeyResponse {
+}
+
 /** The request of BackupService.CreateBackup. */
 export interface CreateBackupRequest {
+  /**
+   * The calling operator's backup key, as for AddBackupKey. This backup is encrypted for the key even if the cluster
+   * has no quorum to record the key. Other callers leave the field empty.
+   */
+  backupKey: string;
 }
 
 /** One file of a state directory. */
@@ -76,12 +91,96 @@ export interface RepairStoreResponse {
   resourceCount: number;
 }
 
-function createBaseCreateBackupRequest(): CreateBackupRequest {
+function createBaseAddBackupKeyRequest(): AddBackupKeyRequest {
+  return { backupKey: "" };
+}
+
+export const AddBackupKeyRequest: MessageFns<AddBackupKeyRequest> = {
+  encode(message: AddBackupKeyRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.backupKey !== "") {
+      writer.uint32(10).string(message.backupKey);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AddBackupKeyRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAddBackupKeyRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.backupKey = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAddBackupKeyResponse(): AddBackupKeyResponse {
   return {};
 }
 
+export const AddBackupKeyResponse: MessageFns<AddBackupKeyResponse> = {
+  encode(_: AddBackupKeyResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AddBackupKeyResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAddBackupKeyResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCreateBackupRequest(): CreateBackupRequest {
+  return { backupKey: "" };
+}
+
 export const CreateBackupRequest: MessageFns<CreateBackupRequest> = {
-  encode(_: CreateBackupRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: CreateBackupRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.backupKey !== "") {
+      writer.uint32(10).string(message.backupKey);
+    }
     return writer;
   },
 
@@ -98,6 +197,14 @@ export const CreateBackupRequest: MessageFns<CreateBackupRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.backupKey = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -448,6 +555,8 @@ export const BackupServiceService = {
   /**
    * Creates a snapshot of the replica's state files. The replica keeps only the latest snapshot, and discards the
    * snapshot after one minute without a read.
+   *
+   * Errors: INVALID_ARGUMENT if the cluster has a certificate authority, and no operator has a backup key.
    */
   createBackup: {
     path: "/weir.v1.BackupService/CreateBackup" as const,
@@ -486,12 +595,28 @@ export const BackupServiceService = {
     responseSerialize: (value: RepairStoreResponse): Buffer => Buffer.from(RepairStoreResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RepairStoreResponse => RepairStoreResponse.decode(value),
   },
+  /**
+   * Records the calling operator's backup key. Later backups contain each replica's private key, encrypted for the
+   * backup keys of all operators who are not revoked.
+   */
+  addBackupKey: {
+    path: "/weir.v1.BackupService/AddBackupKey" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: AddBackupKeyRequest): Buffer => Buffer.from(AddBackupKeyRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): AddBackupKeyRequest => AddBackupKeyRequest.decode(value),
+    responseSerialize: (value: AddBackupKeyResponse): Buffer =>
+      Buffer.from(AddBackupKeyResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): AddBackupKeyResponse => AddBackupKeyResponse.decode(value),
+  },
 } as const;
 
 export interface BackupServiceServer extends UntypedServiceImplementation {
   /**
    * Creates a snapshot of the replica's state files. The replica keeps only the latest snapshot, and discards the
    * snapshot after one minute without a read.
+   *
+   * Errors: INVALID_ARGUMENT if the cluster has a certificate authority, and no operator has a backup key.
    */
   createBackup: handleUnaryCall<CreateBackupRequest, CreateBackupResponse>;
   /**
@@ -505,12 +630,19 @@ export interface BackupServiceServer extends UntypedServiceImplementation {
    * Resources that exist only in JetStream are kept.
    */
   repairStore: handleUnaryCall<RepairStoreRequest, RepairStoreResponse>;
+  /**
+   * Records the calling operator's backup key. Later backups contain each replica's private key, encrypted for the
+   * backup keys of all operators who are not revoked.
+   */
+  addBackupKey: handleUnaryCall<AddBackupKeyRequest, AddBackupKeyResponse>;
 }
 
 export interface BackupServiceClient extends Client {
   /**
    * Creates a snapshot of the replica's state files. The replica keeps only the latest snapshot, and discards the
    * snapshot after one minute without a read.
+   *
+   * Errors: INVALID_ARGUMENT if the cluster has a certificate authority, and no operator has a backup key.
    */
   createBackup(
     request: CreateBackupRequest,
@@ -565,6 +697,25 @@ export interface BackupServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RepairStoreResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Records the calling operator's backup key. Later backups contain each replica's private key, encrypted for the
+   * backup keys of all operators who are not revoked.
+   */
+  addBackupKey(
+    request: AddBackupKeyRequest,
+    callback: (error: ServiceError | null, response: AddBackupKeyResponse) => void,
+  ): ClientUnaryCall;
+  addBackupKey(
+    request: AddBackupKeyRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: AddBackupKeyResponse) => void,
+  ): ClientUnaryCall;
+  addBackupKey(
+    request: AddBackupKeyRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: AddBackupKeyResponse) => void,
   ): ClientUnaryCall;
 }
 

@@ -4,11 +4,16 @@ import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { replaceFile } from "../../../../shared/files/atomic-file.ts";
 import { readChecksummed } from "../../../../shared/files/checksummed.ts";
 import { lockFolder } from "../../../../shared/files/folder-lock.ts";
-import { formatOfServerFile } from "../../../../shared/files/formats.ts";
+import { AUTHORITY_FILE, formatOfServerFile } from "../../../../shared/files/formats.ts";
 import { makeFolder } from "../../../../shared/files/make-folder.ts";
 import { markRestored } from "../../../../shared/files/restore-mark.ts";
 import { errorCode, storageFailedError } from "../../../../shared/files/storage-error.ts";
-import type { BackupFolder } from "../backup-folder.ts";
+import {
+  replicaKeyIn,
+  sealedKeysIn,
+} from "../../../control-plane/identity/io/state/authority-backup.ts";
+import { KEY_FILE } from "../../../control-plane/identity/io/state/signed-authority.ts";
+import type { BackupFolder, Unlocking } from "../backup-folder.ts";
 
 export function openBackupFolder(folder: string): BackupFolder {
   return {
@@ -22,10 +27,15 @@ export function openBackupFolder(folder: string): BackupFolder {
         throw refusal(`the server has the file ${unknown}; use \`weir\` of its release`);
       await write(own, files);
       verified(own);
+      const authority = authorityIn(own);
+      return authority === undefined ? undefined : operatorsOf(authority);
     },
-    async restore(wanted, stateDir) {
+    async restore(wanted, stateDir, unlocking) {
       const replicaId = chosen(folder, wanted);
-      const files = verified(join(folder, folderName(replicaId)));
+      const own = join(folder, folderName(replicaId));
+      const files = verified(own);
+      const { key, lockedFor } = unlockReplicaKey(own, unlocking);
+      if (key !== undefined) files.set(KEY_FILE, Buffer.from(key));
       create(stateDir);
       const unlock = lockFolder(stateDir);
       try {
@@ -41,9 +51,33 @@ export function openBackupFolder(folder: string): BackupFolder {
       } finally {
         unlock();
       }
-      return { replicaId, files: [...files.keys()] };
+      return { replicaId, files: [...files.keys()], ...(lockedFor && { lockedFor }) };
     },
   };
+}
+
+function unlockReplicaKey(
+  folder: string,
+  unlocking: Unlocking | undefined,
+): { key?: string; lockedFor?: string[] } {
+  const authority = authorityIn(folder);
+  if (authority === undefined) return {};
+  const key = replicaKeyIn(authority, unlocking?.backupKeys ?? []);
+  if (key !== undefined) return { key };
+  const lockedFor = operatorsOf(authority);
+  if (!unlocking?.isRequired || lockedFor.length === 0) return { lockedFor };
+  throw refusal(
+    `--identity holds no key for this backup, which is encrypted for ${lockedFor.join(", ")}`,
+  );
+}
+
+function authorityIn(folder: string): string | undefined {
+  const file = readChecksummed(join(folder, "authority"), AUTHORITY_FILE);
+  return file.kind === "ok" ? file.body.toString() : undefined;
+}
+
+function operatorsOf(authority: string): string[] {
+  return [...new Set(sealedKeysIn(authority).map(({ name, holder }) => `${name} (${holder})`))];
 }
 
 /** Escapes the replica id, which comes from the server, to prevent path traversal. */

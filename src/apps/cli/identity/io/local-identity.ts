@@ -2,8 +2,11 @@ import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { join } from "node:path";
+import { isServiceAccountHolder } from "../../../../identity/core/token-text.ts";
+import { ensureBackupKey, readBackupKeys } from "../../../../identity/member/backup-keys.ts";
 import {
   hasIdentity,
+  idAndHolderOf,
   prepareIdentityFolder,
   readIdentity,
   saveIdentity,
@@ -12,6 +15,7 @@ import { joinReplacingIdentity } from "../../../../identity/member/open-identity
 import { identityInCertificate } from "../../../../identity/tls/peer-identity.ts";
 import { joinHostPort, parseHostPort, withoutBrackets } from "../../../../shared/core/host-port.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { parseSpiffeId } from "../../../../shared/core/spiffe-id.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import { findNatsProgram } from "../../../../shared/nats/nats-program.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
@@ -25,6 +29,7 @@ import {
 } from "../../../control-plane/identity/io/state/signed-authority.ts";
 import { defaultAdvertiseHost } from "../../main-address.ts";
 import type { LocalIdentityStore, NewClusterOptions } from "../local-identity.ts";
+import { identityFolderOf } from "./joined-servers.ts";
 
 const GRPC_PORT = 7400;
 
@@ -61,6 +66,18 @@ export function createIdentityStore(clock: Clock, log: Log): LocalIdentityStore 
     isInitialised,
     ownNatsMemberIn: readOwnNatsMember,
     hasIdentity,
+    async backupKeyOf(access) {
+      const folder = identityFolderOf(access);
+      const saved = folder === undefined ? undefined : readIdentity(folder);
+      if (folder === undefined || saved === undefined) return "";
+      const { id, holder } = idAndHolderOf(saved);
+      const isLasting = parseSpiffeId(id)?.role === "operator" && !isServiceAccountHolder(holder);
+      return isLasting ? ensureBackupKey(folder, holder) : "";
+    },
+    backupKeysOf(access) {
+      const folder = identityFolderOf(access);
+      return folder === undefined || !existsSync(folder) ? [] : readBackupKeys(folder);
+    },
     joinedWith(folder, tokenId) {
       const all = (readIdentity(folder)?.certificates ?? []).map((pem) =>
         identityInCertificate(new X509Certificate(pem)),
@@ -92,7 +109,7 @@ export function createIdentityStore(clock: Clock, log: Log): LocalIdentityStore 
         address: planned.address,
         token: await local.foundCluster(planned),
       };
-      const made = operator && (await local.certifyOperator(operator.name, operator.folder));
+      const made = operator && (await local.certifyOperator(operator.name, operator.folder, isNew));
       const names = { holder: made?.holder ?? "", operator: made?.ids[0] ?? "" };
       return { isNew, ...describe(stateDir), ...names, ...(cluster && { cluster }) };
     },

@@ -129,6 +129,8 @@ export interface Holder extends Pick<TokenRecord, "role" | "names" | "createdBy"
    * still be used to revoke its tokens.
    */
   readonly wasRevoked?: boolean;
+  /** The public keys for which backups are encrypted. Only operators have them. */
+  readonly backupKeys?: readonly string[];
 }
 
 /** A revoked or deleted name, and the time by which all credentials with that name have expired. */

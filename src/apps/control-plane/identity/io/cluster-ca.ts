@@ -25,6 +25,7 @@ import { UNKNOWN_JOIN_FIELDS, withHolder } from "../core/holders.ts";
 import { CopiedHolderDetector } from "../core/shared-holders.ts";
 import type { Signer } from "../signer.ts";
 import { type AdministrationOptions, CaAdministration } from "./api/administration.ts";
+import { CaBackups } from "./api/ca-backups.ts";
 import type { BusKeys } from "./bus/authenticated-bus.ts";
 import { createValueSigner } from "./bus/value-signer.ts";
 import { IntermediateCa } from "./certificates/issuer.ts";
@@ -65,6 +66,7 @@ export class ClusterCa {
   readonly members: MemberVerifier;
   readonly enrolment: EnrolmentService;
   readonly administration: CaAdministration;
+  readonly backups: CaBackups;
   readonly callers: MeshCallerVerifier;
   readonly trustWaits: TrustLongPolls;
   readonly accounts: KubernetesAccounts | undefined;
@@ -111,6 +113,7 @@ export class ClusterCa {
       clock,
       replicas: () => this.#replicas(),
     });
+    this.backups = new CaBackups(shared, options.log);
     this.callers = {
       certificates: this.#certificate,
       trustDomain: members.trust.trustDomain,

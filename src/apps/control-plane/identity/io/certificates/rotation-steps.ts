@@ -70,7 +70,7 @@ export function rotationNotes(step: string, authority: Authority, nowMs: number)
   if (step === "compromised")
     return [
       ids.length === 1
-        ? `the replica ${ids[0]} has a new replica-key.pem: copy it, and make a new backup`
+        ? `the replica ${ids[0]} has a new replica-key.pem; make a new backup`
         : `the replicas ${ids.join(", ")} hold the new root; if the files of one were stolen, run \`weir token revoke replica/ID\` and rotate again`,
     ];
   if (step === "finish" && former !== active)

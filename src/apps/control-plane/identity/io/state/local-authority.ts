@@ -1,4 +1,5 @@
 import { joinTokenText } from "../../../../../identity/core/token-text.ts";
+import { ensureBackupKey } from "../../../../../identity/member/backup-keys.ts";
 import {
   prepareIdentityFolder,
   saveIdentity,
@@ -15,6 +16,7 @@ import {
   withNameRevoked,
   withNextVersion,
 } from "../../core/authority.ts";
+import { withBackupKey } from "../../core/backup-recipients.ts";
 import { natsReplicas, withNatsMember } from "../../core/nats-members.ts";
 import { withToken } from "../../core/tokens.ts";
 import type { CertAndKey } from "../../signer.ts";
@@ -100,8 +102,15 @@ export class LocalAuthority {
     return authority;
   }
 
-  /** Issues an operator identity. It needs only access to the state directory, so locked-out operators can use it. */
-  async certifyOperator(name: string, folder: string): Promise<IssuedCertificates> {
+  /**
+   * Issues an operator identity. It needs only access to the state directory, so locked-out operators can use it.
+   * @param isNewCa whether no replica runs with this CA yet, so that the operator's backup key can be recorded here
+   */
+  async certifyOperator(
+    name: string,
+    folder: string,
+    isNewCa = false,
+  ): Promise<IssuedCertificates> {
     prepareIdentityFolder(folder);
     const key = generatePrivateKey();
     const publicKey = publicKeyOf(key);
@@ -120,6 +129,13 @@ export class LocalAuthority {
     const joinedAt = replicas.length > 0 ? replicas : undefined;
     const saved = { key, certificates, trust, generation, issuedAtMs, replicas, joinedAt };
     await saveIdentity(folder, saved, true);
+    const backupKey = await ensureBackupKey(folder, holder);
+    if (isNewCa) {
+      const { authority, secrets } = this.#open();
+      const next = withBackupKey(authority, { name, holder, publicKey: backupKey });
+      const state = signAuthorityState(withNextVersion(next, authority), secrets);
+      await saveAuthority(this.#stateDir, state);
+    }
     return certified;
   }
 

@@ -25,7 +25,7 @@ export interface SignedAuthority {
 }
 
 const PURPOSE = "authority";
-const KEY_FILE = "replica-key.pem";
+export const KEY_FILE = "replica-key.pem";
 /** The file of a pending replacement key, which takes over once the saved CA state is encrypted for it. */
 const NEXT_KEY_FILE = "replica-key.next.pem";
 const FILE = "authority";
@@ -60,7 +60,7 @@ export function secretsFor(authority: Authority, key: string): CaSecrets | undef
   return own && decryptSecrets(own.sealed, key);
 }
 
-/** The CA files in a replica's state directory. Backups never include the key. */
+/** The CA files in a replica's state directory. Backups hold the key only in encrypted form. */
 export interface ReplicaFiles {
   readonly key: string;
   /** The new key from an interrupted key replacement. The shared state may already be encrypted for it. */
@@ -131,7 +131,7 @@ export function readReplicaFiles(stateDir: string): ReplicaFiles | undefined {
   const key = nextKey && secretsFor(state.authority, nextKey) ? nextKey : readKey(keyPath);
   if (key === undefined)
     throw unusable(
-      `${keyPath} is missing or damaged, and backups do not contain it; restore your own copy of the key, ${rejoin}`,
+      `${keyPath} is missing or damaged; restore a backup into an empty directory with \`weir restore --identity\`, copy the key back, ${rejoin}`,
     );
   if (secretsFor(state.authority, key) === undefined)
     throw unusable(
