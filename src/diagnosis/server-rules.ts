@@ -93,7 +93,8 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
           subject: `server ${server.replicaId}`,
           what: `Degraded: ${what}.`,
           fix:
-            what.includes(CORRUPT_FILE_PHRASE) || what === server.policyStore?.problem
+            what.includes(CORRUPT_FILE_PHRASE) ||
+            (what === server.policyStore?.problem && server.policyStore.isWritable)
               ? "weir apply -f FILES    # or use weir restore to recover the missing data (docs/tasks/backup.md). Then restart the replica to clear this finding"
               : `ls -ld ${server.stateDirectory?.path || "STATE_DIR"} && df -h ${server.stateDirectory?.path || "STATE_DIR"}    # make the directory writable for the server's user, or free disk space`,
         })),
