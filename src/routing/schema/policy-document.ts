@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { namespaceViolations } from "../../shared/config/document-namespace.ts";
 import { type DocumentKind, parseDocuments } from "../../shared/config/yaml-documents.ts";
 import { policyViolations, type ServicePolicy } from "../core/service-policy.ts";
 
@@ -51,11 +52,21 @@ export interface PolicyToApply {
  * Parses the policies in YAML or JSON text. Each document is one policy or a list of policies.
  * @param path the file's path, for error messages
  * @param namespace the default for policies without a namespace
+ * @param namespaceFlag the only namespace that the policies may name, if any
  * @throws MeshError INVALID_ARGUMENT that lists every invalid field with its location.
  */
-export function parsePolicies(path: string, text: string, namespace: string): PolicyToApply[] {
+export function parsePolicies(
+  path: string,
+  text: string,
+  namespace: string,
+  namespaceFlag?: string,
+): PolicyToApply[] {
   return parseDocuments(path, text, POLICY, ({ service, balancing, etag, ...more }) => {
     const policy = { namespace: more.namespace ?? namespace, service, balancing };
-    return { result: { policy, etag }, violations: policyViolations(policy, "") ?? [] };
+    const violations = [
+      ...namespaceViolations(more.namespace, namespaceFlag),
+      ...(policyViolations(policy, "") ?? []),
+    ];
+    return { result: { policy, etag }, violations };
   });
 }

@@ -71,6 +71,36 @@ test("a policy imported into another server is served to the service's clients",
   expect(resolved.service?.defaults?.policy).toBe("source_hash");
 });
 
+test("--namespace refuses a file that names another namespace, and nothing changes", async () => {
+  const { folder, start, run } = stage();
+  await start();
+  const write = (name: string, content: object): void =>
+    writeFileSync(join(folder, name), JSON.stringify(content));
+  const policy = (namespace: string | undefined, balancing: string): object => ({
+    kind: "Policy",
+    name: "orders",
+    namespace,
+    spec: { balancing },
+  });
+  write("both.json", [policy("default", "random"), policy("staging", "random")]);
+  expect((await run("apply", "-f", "both.json")).exit).toBe(0);
+  write("copy.json", [policy(undefined, "peak_ewma"), policy("default", "peak_ewma")]);
+  write("short.json", { service: "orders", namespace: "default", balancing: "peak_ewma" });
+  const refused = await Promise.all([
+    ...["apply", "diff", "delete"].map((verb) => run(verb, "-n", "staging", "-f", "copy.json")),
+    run("policy", "apply", "-n", "staging", "-f", "short.json"),
+  ]);
+  for (const { exit, weir } of refused)
+    expect([exit, weir.stderr]).toEqual([
+      2,
+      expect.stringMatching(/"default".*--namespace staging/),
+    ]);
+  expect((await run("diff", "-f", "both.json")).exit).toBe(0);
+  expect((await run("policy", "apply", "-n", "default", "-f", "short.json")).exit).toBe(0);
+  write("own.json", policy("staging", "peak_ewma"));
+  expect((await run("apply", "-n", "staging", "-f", "own.json")).exit).toBe(0);
+});
+
 test("a dry run changes nothing, and the error for an invalid policy names the field", async () => {
   const { folder, start, run } = stage();
   await start();

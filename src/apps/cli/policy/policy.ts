@@ -47,7 +47,12 @@ function addApply(policy: Command, context: CliContext): void {
       const { file } = options;
       const namespace = shortNameNamespace(context, options);
       const { parsePolicies } = await import("../../../routing/schema/policy-document.ts");
-      const wanted = parsePolicies(file, await context.readText(file), namespace);
+      const wanted = parsePolicies(
+        file,
+        await context.readText(file),
+        namespace,
+        options.namespace,
+      );
       for (const { policy: one } of wanted) namespaceForName(one.service, one.namespace);
       if (options.etag !== undefined && wanted.length > 1) {
         throw new MeshError(

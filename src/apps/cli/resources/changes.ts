@@ -86,7 +86,12 @@ export async function readDesiredResources(
 ): Promise<DesiredResource[]> {
   const files = await Promise.all(paths.map((path) => context.readDocuments(path, MAX_FILES_MIB)));
   const { kinds } = await api.resources.listResourceKinds({});
-  return parseResources(files.flat(), kinds, shortNameNamespace(context, options));
+  return parseResources(
+    files.flat(),
+    kinds,
+    shortNameNamespace(context, options),
+    options.namespace,
+  );
 }
 
 /** Formats a resource name, such as `Policy default/orders`. */

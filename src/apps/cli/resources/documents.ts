@@ -1,6 +1,7 @@
 import { stringify } from "yaml";
 import { z } from "zod";
 import type { Resource, ResourceKind } from "../../../gen/weir/v1/resource.ts";
+import { namespaceViolations } from "../../../shared/config/document-namespace.ts";
 import { requiredTextField } from "../../../shared/config/word-fields.ts";
 import { type DocumentKind, parseDocuments } from "../../../shared/config/yaml-documents.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
@@ -49,12 +50,14 @@ export interface DesiredResource {
 /**
  * @param kinds the resource kinds, whose schemas decide whether `1.10` is a number or a string.
  * @param namespace the default for resources without a namespace.
+ * @param namespaceFlag the only namespace that the resources may name, if any.
  * @throws MeshError INVALID_ARGUMENT, LIMIT_REACHED
  */
 export function parseResources(
   files: readonly SourceFile[],
   kinds: readonly ResourceKind[],
   namespace: string,
+  namespaceFlag?: string,
 ): DesiredResource[] {
   const typed = kinds.map(({ name, jsonSchema }) =>
     document.extend({ kind: z.literal(name), spec: typesOf(jsonSchema) }),
@@ -80,7 +83,8 @@ export function parseResources(
       const key = keyOfName({ ...name, kind: kind.toLowerCase() });
       const other = sources.get(key);
       sources.set(key, source);
-      const violations = other ? [{ field: "name", description: `is also given in ${other}` }] : [];
+      const violations = namespaceViolations(names.namespace, namespaceFlag);
+      if (other) violations.push({ field: "name", description: `is also given in ${other}` });
       return { result: { name, spec: JSON.stringify(spec), etag, source, lineOf }, violations };
     }),
   );
