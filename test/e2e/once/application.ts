@@ -14,7 +14,13 @@ const [ledger = "", ...ports] = process.argv.slice(2);
 function supervise(): void {
   let worker: ChildProcess;
   const start = (): void => {
-    worker = fork(import.meta.filename, [ledger]).once("exit", start);
+    const own = fork(import.meta.filename, [ledger]);
+    worker = own;
+    // The successor comes first, because a connection that is handed to a dying worker would hang.
+    own.once("message", () => {
+      start();
+      own.kill("SIGKILL");
+    });
   };
   start();
   for (const [port, idleMs] of ports.map((one) => one.split("=").map(Number))) {
@@ -31,7 +37,8 @@ const pay: RequestListener = async (request, response) => {
     // A repeated request finds a healthy worker.
     if (fault !== point || readFileSync(ledger, "utf8").includes(`crashed ${id}\n`)) return;
     write("crashed");
-    process.kill(process.pid, "SIGKILL");
+    process.send?.("crash");
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
   };
   if (request.method !== "POST") return void response.end("<!doctype html>");
   crashAt("before");

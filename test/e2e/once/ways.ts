@@ -28,7 +28,7 @@ export interface Way {
 type Ports = readonly (readonly [service: string, port: number])[];
 
 type Front = Pick<Way, "urlOf" | "client"> & {
-  readonly fetch?: (url: string, init: { signal: AbortSignal }) => Promise<Response>;
+  readonly fetch?: (url: string) => Promise<Response>;
 };
 
 const FRONTS = { nginx, agent, "two-agents": twoAgents, inbound, gateway, library };
@@ -45,9 +45,7 @@ export function startWays(stage: Stage): Promise<Way[]> {
     const front: Front = await start(stage, name, ports);
     const reaches = (service: string): Promise<unknown> =>
       waitUntil(`${name} reaches ${service}`, async () => {
-        // A connection that the supervisor hands to a dying worker gets no response.
-        const signal = AbortSignal.timeout(3_000);
-        const response = await (front.fetch ?? fetch)(`${front.urlOf(service)}/`, { signal });
+        const response = await (front.fetch ?? fetch)(`${front.urlOf(service)}/`);
         return (await response.text()) !== "" && response.ok;
       });
     for (const [service] of ports) await reaches(service);
@@ -159,7 +157,7 @@ async function library(stage: Stage, name: string, ports: Ports): Promise<Front>
   stage.onClose(() => mesh.close());
   return {
     urlOf: (service) => `http://${service}.weir`,
-    fetch: (url, init) => mesh.fetch(url, init),
+    fetch: (url) => mesh.fetch(url),
     client: (job) => payWithFetch(job, (url, init) => mesh.fetch(url, init)),
   };
 }
