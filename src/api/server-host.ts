@@ -1,3 +1,4 @@
+import type { ReplicaMachine } from "../discovery/core/reader-places.ts";
 import type { RedundancyStatus } from "../replication/cluster-status.ts";
 import type { CaExpiryStatus } from "../shared/core/trust.ts";
 import type { FinishedCallCount } from "../shared/grpc/server/finished-calls.ts";
@@ -11,6 +12,8 @@ export interface ServerHostState {
   process(): ServerProcessState;
   /** Cheap enough to call for every registration. Default: the memory is not limited. */
   readonly heapRoom?: HeapRoom;
+  /** Default: unknown, so every reader gets every loopback address. */
+  readonly machine?: ReplicaMachine;
   /** Finished calls on the gRPC port since the start. */
   finishedCalls(): readonly FinishedCallCount[];
   /** Counts DNS responses since startup, by response code (`NOERROR`, `NXDOMAIN`...). */

@@ -15,6 +15,7 @@ import { TestConsul } from "../support/control-plane/consul-listener.ts";
 import {
   aControlPlane,
   aRegisterInput,
+  emptyServerHost,
   quietLog,
   TestAgent,
 } from "../support/control-plane/control-plane.ts";
@@ -119,7 +120,7 @@ function aReplica() {
     has: (ip: string) => ip === "10.0.0.1",
     containerHost: "172.17.0.1",
   };
-  const plane = aControlPlane(clock, { machine });
+  const plane = aControlPlane(clock, { host: { ...emptyServerHost, machine } });
   clock.advance(10);
   const register = (value: string, tag: string, peer: string, namespace = "default") => {
     const registrationId = withMachineTag(`r-${value}`, tag) as RegistrationId;

@@ -1,6 +1,5 @@
 import type { ServerHostState } from "../../api/server-host.ts";
 import { isExternal } from "../../discovery/core/external-view.ts";
-import type { ReplicaMachine } from "../../discovery/core/reader-places.ts";
 import { ReplicaKnowledge } from "../../discovery/core/replica-knowledge.ts";
 import { epochOfRun } from "../../discovery/core/run-epoch.ts";
 import { DEFAULT_SETTLE_AFTER_MS } from "../../discovery/core/settling.ts";
@@ -78,8 +77,6 @@ export interface ControlPlaneOptions {
   /** Resolves the host names of instances for xDS clients. */
   readonly resolver: NameResolver;
   readonly host: ServerHostState;
-  /** Default: unknown, so every reader gets every loopback address. */
-  readonly machine?: ReplicaMachine;
   readonly settleAfterMs?: number;
   /** How long tombstones and services without instances are kept. */
   readonly retentionMs?: number;

@@ -13,7 +13,9 @@ import type { AdmissionQueues } from "../../../shared/listener/admission.ts";
 import { readHeapLimit } from "../../../shared/process/heap-limit.ts";
 import { HeapRoomMeter } from "../../../shared/process/heap-room.ts";
 import { countOpenFiles, openFilesLimit } from "../../../shared/process/open-files.ts";
+import { systemClock } from "../../../shared/timing/system-clock.ts";
 import type { ServerCertificates } from "../../../shared/tls/certificates.ts";
+import { systemReplicaMachine } from "./replica-machine.ts";
 
 /** Ten samples a second find every lag that a user would notice. */
 const LAG_RESOLUTION_MS = 100;
@@ -35,6 +37,7 @@ export interface ServerDiagnosticSources {
 /** Reports the state of this process and its machine. Measures the event loop's lag until `stop`. */
 export class NodeServerHost implements ServerHostState {
   readonly heapRoom = new HeapRoomMeter();
+  readonly machine = systemReplicaMachine(systemClock);
   readonly #stateDir: string | undefined;
   readonly #lag = new LagMeter();
   readonly #listeners: ListenerState[] = [];

@@ -24,7 +24,7 @@ export interface GuardOptions {
   readonly discovery: Pick<Discovery, "find">;
   readonly regions: { readonly imports: { find(key: ServiceKey): object | undefined } };
   readonly resources: { checkWhole(): void };
-  readonly machine?: ReplicaMachine;
+  readonly host: { readonly machine?: ReplicaMachine };
 }
 
 /** The authorization checks for requests of all protocols. The `allow*` methods throw MeshError on denial. */
@@ -35,7 +35,7 @@ export class Guard {
 
   constructor(options: GuardOptions) {
     this.rights = options.rights;
-    this.places = new ReaderPlaces(options.machine);
+    this.places = new ReaderPlaces(options.host.machine);
     this.#options = options;
   }
 

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
-import type { ReplicaMachine } from "../../discovery/core/reader-places.ts";
-import { interfaceAddresses } from "../../shared/network/interface-addresses.ts";
-import { systemNetwork } from "../../shared/network/local-network.ts";
-import { isContainerMain } from "../../shared/process/container-main.ts";
-import type { Clock } from "../../shared/timing/clock.ts";
+import type { ReplicaMachine } from "../../../discovery/core/reader-places.ts";
+import { interfaceAddresses } from "../../../shared/network/interface-addresses.ts";
+import { systemNetwork } from "../../../shared/network/local-network.ts";
+import { isContainerMain } from "../../../shared/process/container-main.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 
 /** Listing the interfaces costs more than a DNS query, so the list is kept for this long. */
 const ADDRESSES_KEPT_MS = 5_000;
