@@ -6,7 +6,8 @@ import type { Port } from "../../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
 import { createdService, matchesExportPattern, portsForCreatedService } from "./created-service.ts";
 import { exportedSlices, nonKubernetesEndpoints, serializeSlice } from "./exported-slices.ts";
-import { type KubernetesPort, toCachedKubeService } from "./objects.ts";
+import { whyInUse } from "./exported-use.ts";
+import { type KubernetesPort, toCachedKubeService, toCachedSlice } from "./objects.ts";
 
 const KEY = "default/billing" as ServiceKey;
 const HOSTS = new Map([["vm.test", ["192.0.2.7", "2001:db8::7"]]]);
@@ -116,4 +117,16 @@ test("an export pattern matches one service or a whole namespace", () => {
     false,
     false,
   ]);
+});
+
+test("maintenance of a drained instance waits until no slice offers it as a last resort", () => {
+  const drained = at("192.0.2.3", { state: "draining" });
+  const inMaintenance = { ...drained, isInMaintenance: true };
+  const slicesOf = (one: Endpoint) =>
+    [...exported([at("192.0.2.1"), one]).slices.values()].map(toCachedSlice);
+  const why = (now: Endpoint, written: Endpoint) =>
+    whyInUse(now, { written: slicesOf(written), expected: slicesOf(now), foreign: [] }, true);
+  expect(why(drained, drained)).toBeUndefined();
+  expect(why(inMaintenance, drained)).toContain("as a last resort");
+  expect(why(inMaintenance, inMaintenance)).toBeUndefined();
 });

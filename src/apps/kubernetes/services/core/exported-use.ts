@@ -25,16 +25,21 @@ interface Target {
  * stopping agent need not wait.
  */
 export function whyInUse(
-  { address }: Endpoint,
+  { address, isInMaintenance }: Endpoint,
   { written, expected, foreign }: ServiceSlices,
   isReplaced: boolean,
 ): string | undefined {
   // A host name may have resolved to any address in the slices.
   const isOwn = (one: Target) => address.kind !== "ip" || one.address === address.value;
-  // An expected target at the instance's address belongs to a successor.
-  const staying = new Set(targetsOf(expected, "ready").map(({ key }) => key));
-  if (targetsOf(written, "ready").some((one) => isOwn(one) && !staying.has(one.key)))
+  const isStill = (condition: EndpointCondition): boolean => {
+    // An expected target at the instance's address belongs to another instance, such as its successor.
+    const staying = new Set(targetsOf(expected, condition).map(({ key }) => key));
+    return targetsOf(written, condition).some((one) => isOwn(one) && !staying.has(one.key));
+  };
+  if (isStill("ready"))
     return "an EndpointSlice still lists the instance as ready; see the controller's log";
+  if (isInMaintenance && isStill("terminating"))
+    return "an EndpointSlice still lists the instance as a last resort; see the controller's log";
   const served = new Set(targetsOf([...written, ...foreign], "ready").map(({ pool }) => pool));
   const isLastResort = targetsOf(written, "terminating").some(
     (one) => isOwn(one) && !served.has(one.pool),
