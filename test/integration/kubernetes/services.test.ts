@@ -292,19 +292,30 @@ test("an EndpointSlice is kept until its replacement has been written [full]", a
   await inKubernetes("2001:db8::50");
 });
 
-test("a drain waits until the EndpointSlice no longer has the instance as ready", async () => {
-  const { kubernetes, aController, inKubernetes, register, drained } = await aFixture();
+test("drains and maintenance wait until the EndpointSlice has the change [full]", async () => {
+  const { kubernetes, api, aController, inKubernetes, register, drained } = await aFixture();
   kubernetes.put(SERVICE_KIND, aService("shop", EXPORTED));
   await register("vm", "192.0.2.50");
   await register("vm2", "192.0.2.51");
   aController();
   await inKubernetes("192.0.2.50 192.0.2.51");
-  kubernetes.intercept = ({ method }) =>
+  const refuseWrites: typeof kubernetes.intercept = ({ method }) =>
     method === "PATCH" ? kubernetesErrorReply(403, "no quota") : undefined;
+  kubernetes.intercept = refuseWrites;
   await drained("vm", /^deadline: .*still lists the instance as ready/);
   kubernetes.intercept = () => undefined;
   await drained("vm", /^safe: .*may have kept a connection/);
   await inKubernetes("192.0.2.50! 192.0.2.51");
+
+  kubernetes.intercept = refuseWrites;
+  const target = { machine: "192.0.2.50", namespace: "", service: "", instanceId: "" };
+  const request = { target, addresses: [], reason: "", allowEmpty: false };
+  await api.maintenance.startMaintenance({ ...request, deadline: { seconds: 0n, nanos: 0 } });
+  await drained("vm", /^deadline: .*still lists the instance as a last resort/);
+  kubernetes.intercept = () => undefined;
+  await drained("vm", /^safe: .+/);
+  const listed = kubernetes.all<SliceObject>(ENDPOINT_SLICE)[0]?.endpoints;
+  expect(listed?.map(({ conditions }) => conditions?.serving)).toEqual([false, true]);
 });
 
 test("a drain waits while kube-proxy has no other endpoint, but only for an exported Service [full]", async () => {
