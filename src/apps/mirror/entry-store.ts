@@ -41,4 +41,6 @@ export interface ExternalRegistry {
 export interface ListableRegistry extends ExternalRegistry {
   /** @throws MeshError with advice on how to reach the registry */
   services(): Promise<readonly string[]>;
+  /** Whether other machines may read what is written at a local address. Default: they do not. */
+  spansMachines?(): Promise<boolean>;
 }

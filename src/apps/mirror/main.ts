@@ -15,6 +15,9 @@ import { etcdStore } from "./io/etcd/etcd-store.ts";
 import { Migration, type MigrationPlan, planMigration, REGISTRY_NAMES } from "./migration.ts";
 import { Mirror } from "./start.ts";
 
+/** A machine tag that matches no instance. */
+const OTHER_MACHINE = "elsewhere";
+
 export type { MigrationPlan };
 
 /** Starts a mirror, which connects and reconnects on its own. @throws MeshError if a configured file is unusable */
@@ -38,7 +41,7 @@ export async function runMigration(
 ): Promise<Migration> {
   const log = logOf(config);
   const store = await openFormer(config.from, log);
-  const migration = new Migration(withReaders(config, [new URL(config.from.url).host]), {
+  const migration = new Migration(await withFormerReaders(config, store), {
     ...createClientDependencies(config.access, softwareVersion, log),
     store,
   });
@@ -50,11 +53,16 @@ export async function runMigration(
 export async function runMigrationDryRun(config: MigrationConfig): Promise<MigrationPlan> {
   const log = logOf(config);
   const { openApi } = createClientDependencies(config.access, "", log);
-  return planMigration(withReaders(config, [new URL(config.from.url).host]), {
-    openApi,
-    log,
-    store: await openFormer(config.from, log),
-  });
+  const store = await openFormer(config.from, log);
+  return planMigration(await withFormerReaders(config, store), { openApi, log, store });
+}
+
+async function withFormerReaders(
+  config: MigrationConfig,
+  store: ListableRegistry,
+): Promise<MigrationConfig> {
+  if (await store.spansMachines?.()) return { ...config, readersMachine: OTHER_MACHINE };
+  return withReaders(config, [new URL(config.from.url).host]);
 }
 
 /** The clients of an external registry are invisible, so they count as local only if the whole registry is. */
@@ -62,7 +70,7 @@ function withReaders<Config extends object>(config: Config, servers: readonly st
   const isLocal = servers
     .map((server) => withoutBrackets(withoutPort(server)))
     .every((host) => isThisMachine(host) || systemNetwork.has(host));
-  return { ...config, readersMachine: isLocal ? systemNetwork.machine : "elsewhere" };
+  return { ...config, readersMachine: isLocal ? systemNetwork.machine : OTHER_MACHINE };
 }
 
 function logOf({ logFormat }: Pick<MirrorConfig, "logFormat">): Log {

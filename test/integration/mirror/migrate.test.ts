@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
+import { consulStore } from "../../../src/apps/mirror/io/registries/consul-store.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
+import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aControlPlaneServer, registerEndpoint } from "../../support/mesh/mesh.ts";
+import { aControlPlaneServer, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const SHOP = { Name: "Shop_Users", ID: "users-1", Address: "127.0.0.1", Port: 7001, Tags: ["v1"] };
@@ -128,3 +130,17 @@ test("a removal also ends the drains' wait for a service that has no instance le
     api.close();
   }
 });
+
+test.each([
+  { nodes: [{ Node: "a" }], spansMachines: false },
+  { nodes: [{ Node: "a" }, { Node: "b" }], spansMachines: true },
+  { nodes: [], spansMachines: true },
+])(
+  "a local Consul agent that lists $nodes.length nodes may have readers elsewhere: $spansMachines",
+  async ({ nodes, spansMachines }) => {
+    const { port } = await aServer((_, response) => response.end(JSON.stringify(nodes)));
+    const url = `http://127.0.0.1:${port}`;
+    const access = { name: "Consul", url, certificates: undefined, headers: () => ({}) };
+    expect(await consulStore(access, systemClock).spansMachines?.()).toBe(spansMachines);
+  },
+);

@@ -60,6 +60,13 @@ export function consulStore(access: RegistryAccess, clock: Clock): ListableRegis
         client.close();
       }
     },
+    // A local Consul agent writes to the catalog of its whole datacenter.
+    async spansMachines() {
+      const client = new RegistryClient(access);
+      const nodes = await client.get("/v1/catalog/nodes").catch(() => undefined);
+      client.close();
+      return !Array.isArray(nodes?.json) || nodes.json.length !== 1;
+    },
     open: (folders, listener) => new ConsulSession(access, clock, folders, listener),
   };
 }
