@@ -101,7 +101,16 @@ test.each([
       expect(response.status).toBe(400);
       expect(await response.text()).toMatch(new RegExp(`"${other}".*--datacenter`));
     }
-    expect((await ask("health/service/db?peer=far")).status).toBe(400);
+    const elsewhere = [
+      await ask("health/service/db?peer=far"),
+      await ask("health/service/db?ns=staging"),
+      await ask("health/service/db", {
+        headers: { "x-consul-token": TOKEN, "x-consul-partition": "eu" },
+      }),
+      await put("agent/service/register?ns=staging", web),
+      await ask("health/service/db?ns=default&partition=default"),
+    ];
+    expect(elsewhere.map(({ status }) => status)).toEqual([400, 400, 400, 400, 200]);
     const read = async (path: string): Promise<unknown> => (await ask(path)).json();
     const named = { Datacenter: name };
     for (const dc of own)

@@ -1,4 +1,5 @@
 import { invalidArgument } from "../../../../shared/core/violations.ts";
+import { callerNamespace } from "../caller-namespace.ts";
 import type { RegistryHttpHandler, RegistryHttpRequest } from "../http/registry-http.ts";
 import { agentQueryRoutes } from "./agent-queries.ts";
 import { agentRoutes } from "./agent-routes.ts";
@@ -20,6 +21,7 @@ export function consulApi(options: ConsulApiOptions): RegistryHttpHandler {
     const method = request.method === "HEAD" ? "GET" : request.method;
     const found = routeOf(routes, method, path);
     if (found !== undefined) {
+      checkScope(request);
       checkSite(options, request);
       return found.route(request, found.name);
     }
@@ -27,6 +29,22 @@ export function consulApi(options: ConsulApiOptions): RegistryHttpHandler {
     if (other === undefined) return unsupportedPathResponse(path);
     return { status: 405, headers: { allow: other }, body: `use ${other} for this path\n` };
   };
+}
+
+/** @throws MeshError INVALID_ARGUMENT if a client of Consul Enterprise names another namespace or partition */
+function checkScope({
+  query,
+  caller,
+  consulNamespace,
+  consulPartition,
+}: RegistryHttpRequest): void {
+  const namespace = query.get("ns") || consulNamespace;
+  if (namespace && namespace !== callerNamespace(caller)) {
+    const description = `this client sees only the namespace ${callerNamespace(caller)}; give it an identity in the namespace that it needs`;
+    throw invalidArgument([{ field: "ns", description }]);
+  }
+  if ((query.get("partition") || consulPartition || "default") !== "default")
+    throw invalidArgument([{ field: "partition", description: "Weir has no admin partitions" }]);
 }
 
 /** @throws MeshError INVALID_ARGUMENT if the request is meant for another datacenter or a peered cluster */

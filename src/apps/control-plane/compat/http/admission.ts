@@ -56,7 +56,8 @@ export function createAdmissionCheck(
     if (identity === undefined) return refusalFor(authenticator.whyRefused(peer, token));
     const path = segmentsOf(pathname);
     if (path === undefined) return { status: 400, body: "the path has an invalid %-escape\n" };
-    const { accept, acceptsGzip, forwardedFor, userAgent } = headers;
+    const { accept, acceptsGzip, forwardedFor, userAgent, consulNamespace, consulPartition } =
+      headers;
     return (body, gone) =>
       runHttpHandler({ identity, peer: peer.address, authenticator }, gone, ({ caller, signal }) =>
         api({
@@ -67,6 +68,8 @@ export function createAdmissionCheck(
           acceptsGzip,
           forwardedFor,
           userAgent,
+          consulNamespace,
+          consulPartition,
           body,
           caller,
           signal,
@@ -91,7 +94,16 @@ const FROM_PAGE: HttpAnswer = {
 
 const fields = new HeadFieldReader();
 
-/** Expects a valid head. If a token header repeats, the first one wins. */
+/** If one of these headers repeats, the first one wins. */
+const SINGLE_HEADERS = [
+  ["authorization", "authorization"],
+  ["x-consul-token", "consulToken"],
+  ["x-consul-namespace", "consulNamespace"],
+  ["x-consul-partition", "consulPartition"],
+  ["x-forwarded-for", "forwardedFor"],
+] as const;
+
+/** Expects a valid head. */
 function headersOf(head: string) {
   const headers = {
     accept: "",
@@ -99,6 +111,8 @@ function headersOf(head: string) {
     hasOrigin: false,
     authorization: "",
     consulToken: "",
+    consulNamespace: "",
+    consulPartition: "",
     forwardedFor: "",
     userAgent: "",
   };
@@ -107,10 +121,11 @@ function headersOf(head: string) {
     if (fields.is("accept")) headers.accept = appendToCommaList(headers.accept, fields.value);
     else if (fields.is("accept-encoding")) headers.acceptsGzip ||= /\bgzip\b/.test(fields.value);
     else if (fields.is("origin")) headers.hasOrigin = true;
-    else if (fields.is("authorization")) headers.authorization ||= fields.value;
-    else if (fields.is("x-consul-token")) headers.consulToken ||= fields.value;
     else if (fields.is("user-agent")) headers.userAgent = fields.value;
-    else if (fields.is("x-forwarded-for")) headers.forwardedFor ||= fields.value;
+    else {
+      const key = SINGLE_HEADERS.find(([name]) => fields.is(name))?.[1];
+      if (key !== undefined) headers[key] ||= fields.value;
+    }
   }
   return headers;
 }

@@ -11,6 +11,9 @@ export interface RegistryHttpRequest {
   readonly accept: string;
   readonly acceptsGzip: boolean;
   readonly userAgent?: string;
+  /** The headers X-Consul-Namespace and X-Consul-Partition. */
+  readonly consulNamespace?: string;
+  readonly consulPartition?: string;
   /** The X-Forwarded-For header, which is not verified. */
   readonly forwardedFor?: string;
   /** `""` if the request has no body. */
