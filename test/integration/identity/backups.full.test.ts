@@ -99,7 +99,8 @@ test("after a theft, a backup fails until a new operator has a backup key, and t
   site.write("token", await site.must("token create --role operator --name ci --bearer"));
   const byToken = "--token-file token --ca .weir/identity/ca.pem";
   const refused = await site.run(`backup refused ${byToken}`);
-  expect(refused).toMatchObject({ exit: 1, err: expect.stringContaining("nobody could restore") });
+  expect(refused).toMatchObject({ exit: 1, err: expect.stringContaining("no operator could") });
+  expect(refused.out).toMatch(/saved .*authority/);
 
   await site.must("backup first");
   await site.must(`backup later ${byToken}`);

@@ -27,7 +27,7 @@ const EARLIER_RULES =
   "Access and Rights are those of the backup: a service that was restricted later is open until its rules are applied again";
 
 const NO_KEY =
-  "the replica runs an earlier release, whose backups restore the CA only together with its replica-key.pem; copy that file, or upgrade the replica";
+  "no operator could restore the CA without the replica's replica-key.pem; upgrade the replica if it runs an earlier release, and run `weir backup` once with an operator identity of `weir init` or `weir join`";
 
 interface RestoreOptions extends ConnectionOptions {
   readonly stateDir?: string;

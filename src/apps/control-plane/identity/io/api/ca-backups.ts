@@ -13,9 +13,6 @@ import { encodeAuthorityBackup } from "../state/authority-backup.ts";
 import { isPublicKey } from "../state/sealed-secrets.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
 
-const NO_RECIPIENT =
-  "nobody could restore the CA from this backup, because no operator has a backup key; run this release's `weir backup` once with an operator identity of `weir init` or `weir join`";
-
 /** Encrypts the CA in backups for the operators. The caller must have checked the right `identity` before it passes a key. */
 export class CaBackups {
   readonly #shared: SharedAuthority;
@@ -43,7 +40,7 @@ export class CaBackups {
     const { current, key, signed: state } = this.#shared;
     const { authority } = current;
     const recipients = backupRecipientsOf(own ? withBackupKey(authority, own) : authority);
-    if (recipients.length === 0) throw new MeshError("INVALID_ARGUMENT", NO_RECIPIENT);
+    // Without recipients, the resources are still worth saving. `weir backup` reports the missing key as a failure.
     return encodeAuthorityBackup({ key, state }, recipients);
   }
 
