@@ -34,50 +34,48 @@ test.each([
   ["changed", (bytes: Buffer) => Buffer.from(bytes.toString().replace("random", "rANdom"))],
   ["another file", () => Buffer.from("hello\n")],
   ["empty", () => Buffer.alloc(0)],
-])("a resource file that is %s is moved aside, reported, and not used", async (_, damage) => {
-  await write(open(), "1");
-  writeFileSync(path, damage(readFileSync(path)));
-  expect(() => readResourceFile(path)).toThrow(/not a policy file/);
-  const store = open();
-  expect(store.history.list()).toEqual([]);
-  expect(store.state.problem).toContain(`${path}.corrupt-1`);
-  expect(existsSync(path)).toBe(false);
-  await write(store, "2");
-  expect(readResourceFile(path)).toMatchObject([{ key: policyKeyOf(key), changeId: "2" }]);
-});
-
-test.each([
-  ["missing", () => rmSync(path)],
-  ["empty", () => writeFileSync(path, "")],
 ])(
-  "security resources still apply when the resource file is %s, even after a second start",
+  "a resource file that is %s keeps the store from opening, until it is moved away",
   async (_, damage) => {
-    const kept = resourceKey("Access", serviceKey("default", "orders"));
-    const deleted = resourceKey("Access", serviceKey("default", "cart"));
-    const first = open();
-    await write(first, "1");
-    for (const key of [kept, deleted])
-      await first.write({
-        key,
-        spec: '{"allow":[]}',
-        expected: "",
-        changedBy: "ann",
-        changeId: key,
-      });
-    await first.write({
-      key: deleted,
-      spec: undefined,
-      expected: "",
-      changedBy: "ann",
-      changeId: "gone",
-    });
-    damage();
-    for (const store of [open(), open()]) {
-      expect(store.history.list().map(({ key }) => key)).toEqual([kept]);
-      expect(store.state.problem).toContain(`Rights were read from ${path}-guards`);
-    }
+    await write(open(), "1");
+    writeFileSync(path, damage(readFileSync(path)));
+    expect(() => readResourceFile(path)).toThrow(/not a policy file/);
+    expect(open).toThrow(/cannot be used.*weir restore/);
+    expect(existsSync(path)).toBe(true);
+    rmSync(path);
+    const store = open();
+    expect(store.history.list()).toEqual([]);
+    await write(store, "2");
+    expect(readResourceFile(path)).toMatchObject([{ key: policyKeyOf(key), changeId: "2" }]);
   },
 );
+
+test("security resources still apply when the resource file is missing, even after a second start", async () => {
+  const kept = resourceKey("Access", serviceKey("default", "orders"));
+  const deleted = resourceKey("Access", serviceKey("default", "cart"));
+  const first = open();
+  await write(first, "1");
+  for (const key of [kept, deleted])
+    await first.write({
+      key,
+      spec: '{"allow":[]}',
+      expected: "",
+      changedBy: "ann",
+      changeId: key,
+    });
+  await first.write({
+    key: deleted,
+    spec: undefined,
+    expected: "",
+    changedBy: "ann",
+    changeId: "gone",
+  });
+  rmSync(path);
+  for (const store of [open(), open()]) {
+    expect(store.history.list().map(({ key }) => key)).toEqual([kept]);
+    expect(store.state.problem).toContain(`Rights were read from ${path}-guards`);
+  }
+});
 
 test("an etag from before the store was recreated does not match", async () => {
   const clock = new FakeClock();

@@ -27,25 +27,24 @@ import { fileFromJson, serializeInChunks } from "./stored-json.ts";
 
 /**
  * Opens a single server's store: one file, which each change replaces. Only the process that holds the folder's lock
- * may write it. An unusable file is moved aside and reported in the store's `problem`. Security resources are also kept
- * in a second file, because their loss would admit unauthorized callers.
- * @throws MeshError STORAGE_FAILED when the file exists but cannot be read.
+ * may write it. Security resources are also kept in a second file, because their loss would admit unauthorized callers.
+ * @throws MeshError STORAGE_FAILED when the file exists but cannot be used. Agents then keep their rules, whereas an
+ * empty store would withdraw every Route and its guards.
  */
 export function openFileStore(path: string, clock: Clock): ResourceStore {
-  let problem = "";
-  let damage: string | undefined;
-  const found = load(path, (reason) => {
-    damage = reason;
-    problem = `${reason}, and there are no policies until they are applied again`;
-  });
+  const found = read(path);
+  if (typeof found === "string") {
+    const message = `${path} cannot be used: ${found}. Restore a backup with \`weir restore\`, or move the file away to start without its Routes and other resources`;
+    throw new MeshError("STORAGE_FAILED", message, { isPermanent: true });
+  }
   const sparePath = `${path}-guards`;
   const spare = read(sparePath);
   const guards = typeof spare === "object" ? spare.revisions : [];
   const saved = found ?? { identity: clock.wallMs(), revisions: guards };
-  if (found === undefined && saved.revisions.length > 0) {
-    const reason = damage ?? `${path} is missing`;
-    problem = `${reason}; Access, BackendTls and Rights were read from ${sparePath}, and other resources must be applied again`;
-  }
+  const problem =
+    found === undefined && guards.length > 0
+      ? `${path} is missing; Access, BackendTls and Rights were read from ${sparePath}, and other resources must be applied again`
+      : "";
   const saveGuards = guardWriter(sparePath, guards);
   // After a failure, the next change retries the write and reports the error.
   saveGuards(saved).catch(() => {});
