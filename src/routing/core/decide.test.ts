@@ -6,8 +6,15 @@ import { compileRules } from "./service-rules.ts";
 
 const PARSERS = { regExp: (source: string) => new RegExp(source), durationMs: Number };
 
-/** Routes a request of the tenant `a` that calls the service `v0`. */
-function decide(routes: Record<string, RouteSpec>, path = "/"): RoutingDecision {
+/**
+ * Routes a request of the tenant `a` that calls the service `v0`.
+ * @param healthy the services that have instances. Default: all.
+ */
+function decide(
+  routes: Record<string, RouteSpec>,
+  path = "/",
+  healthy?: string[],
+): RoutingDecision {
   const all = Object.entries(routes).map(([name, route]) =>
     compileRules(serviceKey("default", name), route, undefined, PARSERS),
   );
@@ -21,9 +28,10 @@ function decide(routes: Record<string, RouteSpec>, path = "/"): RoutingDecision 
     {
       caller: () => "",
       appliesFilters: () => true,
-      random: () => 0,
+      // The first backend of a split gets the request.
+      random: () => 0.999,
       rulesOf: (key) => all.find(({ service }) => service === key),
-      canServe: () => true,
+      canServe: ({ service }) => healthy?.some((name) => service === `default/${name}`) ?? true,
       stickyKey: () => "",
     },
   );
@@ -90,4 +98,33 @@ test("a request that returns to a service with another path follows the rule for
     "/old",
   );
   expect([backend.subset?.labels, handling.filters?.length]).toEqual([{ tenant: "a" }, 1]);
+});
+
+const SPARE = { service: "spare", fallback: true };
+
+test.each([
+  ["fallback", SPARE],
+  ["other weighted backend", { service: "spare" }],
+])("a rule's %s takes over only if the end of a chain of forwards is down", (_, spare) => {
+  for (const hops of [2, 3, MAX_HOPS]) {
+    const routes = { ...chain(hops), v0: { rules: [{ backends: [{ service: "v1" }, spare] }] } };
+    expect(decide(routes, "/", ["orders", "spare"]).backend.service).toBe("default/orders");
+    expect(decide(routes, "/", ["spare"]).backend.service).toBe("default/spare");
+  }
+});
+
+test("after two forwards, a service's own instances replace only a virtual name that is down", () => {
+  const backends = [{ service: "v3" }, { subset: { role: "spare" }, fallback: true }];
+  const routes = { ...chain(4), v2: { rules: [{ backends }] } };
+  expect(decide(routes, "/", ["orders", "v2"]).backend.service).toBe("default/orders");
+  expect(decide(routes, "/", ["v2"]).backend.service).toBe("default/v2");
+});
+
+test("a chain that returns to its first service is judged by that service's instances", () => {
+  const routes = {
+    v0: { rules: [{ backends: [{ service: "v1" }, SPARE] }] },
+    v1: { rules: [{ backends: [{ service: "v0" }] }] },
+  };
+  expect(decide(routes, "/", ["v0", "spare"]).backend.service).toBe("default/v0");
+  expect(decide(routes, "/", ["spare"]).backend.service).toBe("default/spare");
 });

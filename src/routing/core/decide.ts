@@ -58,8 +58,6 @@ export const MAX_HOPS = 8;
 /** From this hop on, only a service's own backends replace an empty one. Judging further services takes exponential time. */
 const LAST_HOP_OF_FALLBACKS = 2;
 
-const NO_FALLBACK_SERVICES: Forwarding = { isForbidden: true };
-
 /**
  * Routes a request by a service's rules. If the backend is another service, that service's rules apply too, but no rule
  * applies twice, so that rules cannot loop. If the backend is a subset of another service, only its rollout applies.
@@ -72,7 +70,10 @@ export function decideRoute<Request extends RouteRequest>(
   target: RoutedTarget | undefined,
   facts: RoutingContext<Request>,
 ): RoutingDecision {
-  const decision = withinMatchBudget(() => followRules(rules, request, target, facts));
+  const decision = withinMatchBudget(() => {
+    const first = decideOne(rules, request, target, facts, undefined, 0);
+    return followForwards(first, request, target !== undefined, facts, 1);
+  });
   if (decision !== undefined) return decision;
   // Treating an unfinished expression as a mismatch could bypass a guard.
   const why = "The path or a header is too long for the Route's regular expressions";
@@ -83,21 +84,22 @@ export function decideRoute<Request extends RouteRequest>(
   };
 }
 
-function followRules<Request extends RouteRequest>(
-  rules: ServiceRules,
+function followForwards<Request extends RouteRequest>(
+  first: RoutingDecision,
   request: Request,
-  target: RoutedTarget | undefined,
+  hasPath: boolean,
   facts: RoutingContext<Request>,
+  firstHop: number,
 ): RoutingDecision {
-  let decision = decideOne(rules, request, target, facts, undefined, 0);
-  for (let hop = 1; decision.redirect === undefined; hop++) {
+  let decision = first;
+  for (let hop = firstHop; decision.redirect === undefined; hop++) {
     const theirs = rulesOfOtherService(decision, facts);
     if (theirs === undefined) break;
     if (hop > MAX_HOPS) {
       const why = `The Routes forward the request more than ${MAX_HOPS} times`;
       return { ...decision, backend: { ...statusBackend(decision.rules.service, 508), why } };
     }
-    decision = enterService(theirs, request, target !== undefined, facts, decision, hop);
+    decision = enterService(theirs, request, hasPath, facts, decision, hop);
     if (decision.rules.service !== theirs.service) break;
   }
   return decision;
@@ -213,23 +215,26 @@ function decideOne<Request extends RouteRequest>(
     const changes = combineMessageChanges(handling.changes, visitorCookie(visitorField, key));
     handling = { ...handling, changes };
   }
-  const forwarding = forwardingOf(rules, rule, request, target, path, facts, hop);
-  const backend = refusal ?? backendOf(rules, rule.split, key, facts, forwarding);
-  const port = backend.port ?? (backend.service === rules.service ? earlier?.port : undefined);
-  return {
+  const decision = {
     path: redirect === undefined ? path : given.path,
     strippedPrefix,
     isPublic: given.isPublic,
     changes: handling.changes,
     rules,
     rule,
-    backend,
+    backend: rules.whole,
     stickyKey: key,
-    port,
+    port: rules.whole.port,
     handling,
     redirect,
     earlier,
   };
+  // The backend is chosen last, because judging another service needs the rest of the decision.
+  const forwarding = forwardingOf(decision, request, target !== undefined, facts, hop);
+  const backend = refusal ?? backendOf(rules, rule.split, key, facts, forwarding);
+  decision.backend = backend;
+  decision.port = backend.port ?? (backend.service === rules.service ? earlier?.port : undefined);
+  return decision;
 }
 
 /** Adds the requirements of the backend's service, whose rules do not route this request. */
@@ -256,27 +261,34 @@ function redirectOf(
   return { status: spec.status ?? 302, location };
 }
 
-/** Before a fallback is used, judges another service by its own Route, which may need no instances, or exclude those that are left. */
+/** Before a request goes elsewhere, judges another service by where its Route leads, which may need no instances, or exclude those that are left. */
 function forwardingOf<Request extends RouteRequest>(
-  { service }: ServiceRules,
-  { split }: CompiledRule,
+  pending: RoutingDecision,
   request: Request,
-  target: RoutedTarget | undefined,
-  path: string,
+  hasPath: boolean,
   facts: RoutingContext<Request>,
   hop: number,
 ): Forwarding | undefined {
-  if (hop >= LAST_HOP_OF_FALLBACKS) return NO_FALLBACK_SERVICES;
-  if (split.fallbacks.length === 0) return undefined;
-  const next = target && { ...target, path };
-  const canServe = (one: Backend): boolean => {
-    const theirs = one.service === service || one.subset ? undefined : facts.rulesOf(one.service);
-    if (theirs === undefined) return facts.canServe(one);
-    const { backend, redirect } = decideOne(theirs, request, next, facts, undefined, hop + 1);
+  const { service, others } = pending.rules;
+  if (others.length === 0) return undefined;
+  const { backends, fallbacks } = pending.rule.split;
+  if (backends.length === 1 && fallbacks.length === 0) return undefined;
+  const isForbidden = hop >= LAST_HOP_OF_FALLBACKS;
+  // A split does not pay for a second routing of requests to a service that has instances.
+  const trustsInstances = isForbidden || fallbacks.length === 0;
+  const hasRoute = (one: Backend): boolean =>
+    one.service !== service && !one.subset && facts.rulesOf(one.service) !== undefined;
+  const leadsToAnswer = (one: Backend): boolean => {
+    const forwarded = { ...pending, backend: one };
+    const { backend, redirect } = followForwards(forwarded, request, hasPath, facts, hop + 1);
     if ((redirect ?? backend.status) !== undefined) return true;
     return facts.canServe(backend) || facts.isLoading?.(backend) === true;
   };
-  return { canServe };
+  const canServe = (one: Backend): boolean => {
+    if (trustsInstances) return facts.canServe(one) || (hasRoute(one) && leadsToAnswer(one));
+    return hasRoute(one) ? leadsToAnswer(one) : facts.canServe(one);
+  };
+  return { isForbidden, canServe };
 }
 
 /** Merges the handling of two rules. The second rule wins, because it is closer to the instances. */
