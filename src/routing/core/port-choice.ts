@@ -2,6 +2,7 @@ import { APP_PORTS_LABEL, CONTAINER_PORTS_LABEL } from "../../shared/core/agent-
 import type { Instance, Port, Protocol } from "../../shared/core/instance.ts";
 import { trafficOf } from "../../shared/core/kubernetes-traffic.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
+import { asServed, isFoundPort } from "./found-ports.ts";
 import type { LabelSubset } from "./label-subset.ts";
 
 export type TrafficKind = "http" | "grpc" | "tcp";
@@ -24,7 +25,10 @@ export function choosePort(
   traffic: TrafficKind,
   name: string | undefined,
 ): Port | undefined {
-  if (name !== undefined) return ports.find((port) => port.name === name);
+  if (name !== undefined) {
+    const named = ports.find((port) => port.name === name);
+    return named && asServed(named);
+  }
   const first = ports[0];
   if (ports.length === 1) return first;
   for (const wanted of PREFERRED_PROTOCOLS[traffic]) {
@@ -71,7 +75,7 @@ export function portNameFor(
   if (configured !== undefined || calledPort === undefined || ports.length === 1) return configured;
   const called = portNumbered(endpoint, trafficOf(endpoint).ports?.get(calledPort) ?? calledPort);
   if (called === undefined) return undefined;
-  if (exactFor !== undefined && isContainer(endpoint)) return called.name;
+  if (isFoundPort(called) || (exactFor !== undefined && isContainer(endpoint))) return called.name;
   // Ignore a called port that cannot carry the traffic, such as gRPC to an HTTP/1.1 port, if another port can.
   const carries = ({ protocol }: Port): boolean => PREFERRED_PROTOCOLS[traffic].includes(protocol);
   return called.protocol === "tcp" || carries(called) || !ports.some(carries)

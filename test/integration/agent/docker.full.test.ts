@@ -1,11 +1,13 @@
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
-import { connect } from "node:net";
+import { connect, createServer } from "node:net";
+import { text } from "node:stream/consumers";
 import { decode, encode } from "dns-packet";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { forwardDnsQuery } from "../../../src/apps/agent/docker/io/forward-dns.ts";
 import { openRegistrationFile } from "../../../src/apps/agent/docker/io/state-files.ts";
 import { runStopGuard } from "../../../src/apps/agent/docker/stop-guard/run-stop-guard.ts";
+import { choosePort } from "../../../src/routing/core/port-choice.ts";
 import { splitHostPort } from "../../../src/shared/core/host-port.ts";
 import { postFrom, resolveFrom } from "../../support/docker/container-calls.ts";
 import { aDockerHost, inProject } from "../../support/docker/docker-host.ts";
@@ -127,6 +129,30 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
       await expect(call(web, "orders.weir", local)).rejects.toThrow("ECONNREFUSED");
     },
   );
+
+  test("keeps a found port from callers that name no port, and carries any protocol to it", async () => {
+    const { engine, web, serve, call, lists, port, showProcess, redirected, registered } =
+      await aDockerHost();
+    const debug = await freePort();
+    const container = engine.container("a", 3, { service: "orders", port: `${port},auto` });
+    showProcess(container)([port, debug]);
+    await serve(container, port, (_, response) => response.end("listed"));
+    const greeter = createServer((socket) => socket.on("error", () => undefined).end("hello"));
+    await once(greeter.listen(debug, container.address), "listening");
+    onTestFinished(() => void greeter.close());
+    container.play("create", "start", "healthy");
+    await lists("a healthy");
+    await answers(() => call(web), "200 listed");
+    await answers(async () => {
+      const target = splitHostPort(redirected(await resolveFrom(web, "orders.weir"), debug));
+      return text(connect({ ...target, localAddress: web.address }));
+    }, "hello");
+    // Callers of every release choose by the registered protocols and their order.
+    const ports = (await registered())[0]?.ports ?? [];
+    expect(ports.map(({ protocol }) => protocol)).toEqual(["http1", "http1"]);
+    for (const traffic of ["http", "grpc", "tcp"] as const)
+      expect(choosePort(ports, traffic, undefined)?.name).toBe("main");
+  });
 
   test("adds a port that one replica opens later, and keeps its registration and its requests", async () => {
     const { cluster, engine, web, run, serve, call, lists, port, showProcess } =

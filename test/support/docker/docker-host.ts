@@ -7,6 +7,7 @@ import type { DockerConfig } from "../../../src/apps/agent/docker/config.ts";
 import type { NetworkTool } from "../../../src/apps/agent/docker/io/host-network.ts";
 import { HostProcesses } from "../../../src/apps/agent/docker/io/host-processes.ts";
 import { runDockerAgent } from "../../../src/apps/agent/docker/main.ts";
+import type { Instance } from "../../../src/shared/core/instance.ts";
 import { freePort } from "../harness/free-port.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { waitUntil } from "../harness/wait-until.ts";
@@ -136,6 +137,15 @@ export async function aDockerHost(
       container.play("create", "start", "healthy");
       return container;
     },
+    /** Returns the registered instances of `orders`. */
+    registered: async (): Promise<Instance[]> =>
+      (
+        await api.registry.listInstances({
+          namespace: "default",
+          metadata: new Map(),
+          service: "orders",
+        })
+      ).instances.map(({ instance }) => instance),
     /** Waits until the registry lists exactly these instances of `orders`, each as `CONTAINER STATE`. */
     lists: (...expected: string[]): Promise<void> =>
       waitUntil(async () => {

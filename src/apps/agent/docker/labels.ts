@@ -9,6 +9,7 @@ import {
 } from "../../../proxy/inbound-settings.ts";
 import { parseLocalInstances } from "../../../proxy/local-instances.ts";
 import { splitServiceName } from "../../../proxy/settings.ts";
+import { foundPort } from "../../../routing/core/found-ports.ts";
 import { closestWord } from "../../../shared/config/closest.ts";
 import { parseSettings } from "../../../shared/config/parse-settings.ts";
 import { serviceField } from "../../../shared/config/word-fields.ts";
@@ -124,10 +125,7 @@ export function readMembership(
   ].find((one) => one in labels);
   if (unused !== undefined)
     throw labelError(unused, `has no effect without a number in ${LABEL_PREFIX}port`);
-  // TCP carries any protocol unchanged.
-  const ports = listedPorts.concat(
-    foundPorts.map((port): Port => ({ name: `port-${port}`, port, protocol: "tcp" })),
-  );
+  const ports = listedPorts.concat(foundPorts.map(foundPort));
   const forwarding = readSwitch(labels, "keep-forwarded-for") && {
     hiddenProxyNetwork: defaults.docker.containerRange,
   };

@@ -8,6 +8,7 @@ import {
 } from "../../../client/drain-instance.ts";
 import type { LocalInstance } from "../../../client/local-instance.ts";
 import type { RegistrationView } from "../../../client/local-registration.ts";
+import { announced } from "../../../proxy/announced-ports.ts";
 import type { DataPlane } from "../../../proxy/data-plane.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import type { InboundListenerSpec } from "../../../proxy/inbound-listener-spec.ts";
@@ -194,7 +195,8 @@ export class LocalInstances {
         const { ports, listeners, configured } = served;
         this.#plane.security?.forget(configured.key);
         const registered = ports.instanceToRegister([...listeners.addresses.values()]);
-        this.#plane.add(registered, (located) => this.#located(served, located));
+        const instance = announced(served.placed, registered.instance);
+        this.#plane.add({ ...registered, instance }, (located) => this.#located(served, located));
       }
       for (const local of updated) this.#update(local);
       for (const local of removed) {
@@ -386,10 +388,13 @@ export class LocalInstances {
       [NOT_HTTP_LABEL]: mismatch && describeMismatch(mismatch),
       [PAUSE_LABEL]: pauseId,
     });
-    const registered = placed.gainsPorts
-      ? ports.instanceToRegister([...listeners.addresses.values()]).instance.ports
-      : undefined;
-    this.#plane.relabel(key, { defaults, instance: { ...instance, metadata }, ports: registered });
+    const bound = ports.instanceToRegister([...listeners.addresses.values()]).instance.ports;
+    const next = announced(placed, { ...instance, metadata, ports: bound });
+    this.#plane.relabel(key, {
+      defaults,
+      instance: next,
+      ports: placed.gainsPorts ? next.ports : undefined,
+    });
   }
 
   /**
