@@ -75,6 +75,7 @@ export class XdsTopics {
   /**
    * @param namespace the client's namespace, for a name that has none
    * @param isAlternate whether an endpoint list refers to its collections by their `ALTERNATE` names
+   * @param caller the service of the client's identity
    */
   find(
     type: XdsType,
@@ -83,6 +84,7 @@ export class XdsTopics {
     place: ReaderPlace,
     namespace?: string,
     isAlternate = false,
+    caller?: ServiceKey,
   ): XdsTopic<XdsSubscription> {
     if (type === "member") return this.#collection(name, refusal, place);
     const parsed = parseResourceName(name, namespace);
@@ -90,11 +92,12 @@ export class XdsTopics {
     const problem = refusal(parsed.key);
     if (problem !== undefined) return this.#refused(type, name, problem);
     const suffix = isAlternate ? ALTERNATE : "";
-    const variant = type === "endpoints" ? `${suffix} ${place.name}` : suffix;
+    const reader = type === "route" ? (caller ?? "") : "";
+    const variant = `${suffix} ${type === "endpoints" ? place.name : reader}`;
     return this.#shared(`${type}${variant}`, name, parsed.key, (view) => {
       if (type === "cluster") return this.#clusterOf(name, view, parsed.port);
       if (type === "endpoints") return this.#endpointsOf(name, view, parsed, suffix, place);
-      return this.#ofPolicy(type, name, view, parsed);
+      return this.#ofPolicy(type, name, view, parsed, caller);
     });
   }
 
@@ -168,12 +171,13 @@ export class XdsTopics {
     return new ResourceTopic({ type, name, view, make, basis, answering: this.#answering });
   }
 
-  /** Creates the topic of a resource that depends only on the service's policy and rules. */
+  /** Creates the topic of a resource that depends only on the service's policy and rules, and on the caller. */
   #ofPolicy(
     type: "listener" | "route" | "filter",
     name: string,
     view: ServiceView,
     named: XdsResourceName,
+    caller: ServiceKey | undefined,
   ): XdsTopic<XdsSubscription> {
     const basis = (): string =>
       `${policyTextOf(view)} ${rulesWithoutFilters(view, this.#options.discovery).revisions}`;
@@ -190,7 +194,7 @@ export class XdsTopics {
               cluster: clusterName(named),
               hashOn,
               client,
-              routing: rules && { rules, named },
+              routing: rules && { rules, named, caller },
             }
           : { type, name, session, hasFaults };
       return { resource: this.#encode(content) };

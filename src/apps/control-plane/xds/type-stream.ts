@@ -61,6 +61,8 @@ export interface XdsClient {
   readonly peer: string;
   readonly place: ReaderPlace;
   readonly refusal: WatchRefusalCheck;
+  /** The service whose identity the client showed to the control plane. */
+  readonly service?: ServiceKey | undefined;
 }
 
 /** The part of a response that updates one xDS resource or collection. */
@@ -365,7 +367,7 @@ export class ResourceTypeStream implements SubscriptionOwner {
   }
 
   #follow(name: string): void {
-    const { refusal, node, place } = this.#stream.client;
+    const { refusal, node, place, service } = this.#stream.client;
     const isAlternate = this.#listsCollections && needsAlternateNames(this.#held.get(name));
     const topic = this.#context.topics.find(
       this.type,
@@ -374,6 +376,7 @@ export class ResourceTypeStream implements SubscriptionOwner {
       place,
       node.namespace,
       isAlternate,
+      service,
     );
     const subscription = new XdsSubscription(this, topic, this.#isReturning, this.#listOf(topic));
     subscription.contentVersion = this.#held.get(name) ?? "";

@@ -28,10 +28,8 @@ export class XdsAccess implements XdsService {
   open(caller: Principal, sent: XdsNode, variant: XdsVariant, sink: XdsSink): XdsSession {
     this.#guard.checkResources();
     // An agent's workloads each show the certificate of one service, although it lists the agent's other services.
-    const node = {
-      ...sent,
-      namespace: sent.namespace ?? ownNamespace(servicesOfIds([caller.name])),
-    };
+    const services = servicesOfIds([caller.name]);
+    const node = { ...sent, namespace: sent.namespace ?? ownNamespace(services) };
     const place = this.#guard.places.of(caller.peer);
     const decisions = new WatchAccessDecisions(this.#guard, caller, (error) => sink.end(error));
     // A denied service must not end the stream, which may carry all services of a process.
@@ -40,7 +38,10 @@ export class XdsAccess implements XdsService {
       return error && `PERMISSION_DENIED: ${error.message}`;
     };
     const [session, release] = this.#guard.hold(decisions, () =>
-      this.#sessions.open({ node, variant, peer: caller.peer, place, refusal }, sink),
+      this.#sessions.open(
+        { node, variant, peer: caller.peer, place, refusal, service: services[0] },
+        sink,
+      ),
     );
     return {
       request: (request) => session.request(request),

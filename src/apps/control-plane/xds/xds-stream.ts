@@ -109,6 +109,7 @@ export class XdsStream implements XdsSession, ParentXdsStream {
   /** Describes this client for each service that it may call. */
   *profiles(): Iterable<[ServiceKey, XdsClientProfile]> {
     const { id, version, hasIdentity = false } = this.client.node;
+    const hasCallerName = this.client.service !== undefined;
     const { kind } = this.form;
     const minor = isEnvoy(kind) ? /^v?1\.(\d+)/.exec(version)?.[1] : undefined;
     const envoyMinor = minor === undefined ? undefined : Number(minor);
@@ -119,7 +120,19 @@ export class XdsStream implements XdsSession, ParentXdsStream {
       const isDirect = takesRoutes || filtered.has(key);
       const isForwarded = !isDirect && forwarded.has(key);
       const isUnconfirmed = isEnvoy(kind) && !isDirect && !isForwarded;
-      yield [key, { id, kind, takesRoutes, isForwarded, isUnconfirmed, hasIdentity, envoyMinor }];
+      yield [
+        key,
+        {
+          id,
+          kind,
+          takesRoutes,
+          isForwarded,
+          isUnconfirmed,
+          hasIdentity,
+          hasCallerName,
+          envoyMinor,
+        },
+      ];
     }
   }
 

@@ -10,6 +10,7 @@ import {
 } from "../../../../test/support/control-plane/xds-client.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
+import { RouteConfiguration } from "../../../gen/envoy/config/route/v3/route.ts";
 import type { ControlPlane } from "../start.ts";
 
 let clock: FakeClock;
@@ -341,4 +342,58 @@ test("load reports are counted only for services that exist", () => {
   expect([...plane.xds.requests]).toEqual([
     ["default/orders", { succeeded: 6, failed: 2, dropped: 0 }],
   ]);
+});
+
+async function applyTenantRule(match: object): Promise<void> {
+  register(1);
+  const rules = [{ name: "tenant", matches: [match], backends: [{ subset: { tenant: "a" } }] }];
+  const spec = JSON.stringify({ rules });
+  await plane.resources.apply(
+    [{ kind: "Route", namespace: "default", name: "orders", etag: "", source: "", spec }],
+    { etag: "", isValidateOnly: false, requestId: "", changedBy: "ann" },
+  );
+  clock.advance(10);
+}
+
+/** Returns the routes of the rule `tenant` that a new client receives. */
+function tenantRoutes(userAgent: string, name = "anonymous") {
+  const { answers } = new XdsTestClient(plane, { userAgent, name }).ask("route", "default/orders");
+  return (answers[0]?.resources ?? [])
+    .flatMap((bytes) => RouteConfiguration.decode(bytes).virtualHosts)
+    .flatMap(({ routes }) => routes.filter((route) => route.name === "tenant"));
+}
+
+test.each(["envoy", "gRPC Go"])(
+  "%s follows a match by caller only with that identity",
+  async (kind) => {
+    await applyTenantRule({ caller: "web" });
+    const follows = (name: string): boolean => tenantRoutes(kind, name).length > 0;
+    const names = ["default/svc/web", "default/svc/shop", "staging/svc/web"].map(
+      (key) => `spiffe://weir/ns/${key}`,
+    );
+    expect([...names, "anonymous"].map(follows)).toEqual([true, false, false, false]);
+  },
+);
+
+test.each([
+  ["/a", true],
+  ["/a?t[0]=", true],
+  ["/a?at[0]=1&next=/b?t[0]=1", true],
+  ["/a?t[0]=1", false],
+  ["/a?b=2&t%5B0%5D=1&c", false],
+])("for Envoy, the query parameter t[0] is absent from %s: %s", async (path, isAbsent) => {
+  await applyTenantRule({ query: { "t[0]": { present: false } } });
+  const [matcher] = tenantRoutes("envoy")[0]?.match?.headers ?? [];
+  expect(matcher).toMatchObject({ name: ":path", invertMatch: true });
+  const { value } = matcher?.headerMatchSpecifier ?? {};
+  const { regex } = (value as { matchPattern: { value: { regex: string } } }).matchPattern.value;
+  expect(new RegExp(`^${regex.replaceAll("\\C", ".")}$`).test(path)).toBe(!isAbsent);
+});
+
+test("Envoy fails the requests of a match whose absent query parameter it cannot test", async () => {
+  await applyTenantRule({ path: { exact: "/a" }, query: { ["t".repeat(61)]: { present: false } } });
+  expect(tenantRoutes("envoy")[0]).toMatchObject({
+    match: { pathSpecifier: { value: "/a" } },
+    action: { value: { clusterSpecifier: { value: expect.stringContaining("too long") } } },
+  });
 });

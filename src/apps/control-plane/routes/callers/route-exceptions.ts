@@ -10,7 +10,11 @@ import type { CompiledMatch } from "../../../../routing/core/request-match.ts";
 import type { RouteException, RouteField } from "../../../../routing/core/route-fields.ts";
 import type { CompiledRule, ServiceRules } from "../../../../routing/core/service-rules.ts";
 import type { Backend } from "../../../../routing/core/split.ts";
-import { mirrorsToOtherService, timeoutFor, whySkipped } from "../../xds/core/client-routes.ts";
+import {
+  isTooLongForEnvoy,
+  mirrorsToOtherService,
+  timeoutFor,
+} from "../../xds/core/client-routes.ts";
 import type { ConnectedCaller, Deviation } from "./difference.ts";
 import { hasSeveralPriorities } from "./service-exceptions.ts";
 
@@ -23,11 +27,6 @@ export interface RuleUse {
 }
 
 type Detector = (use: RuleUse, field: RouteField) => boolean;
-
-function skipsMatch(reason: RouteException): Detector {
-  return ({ matches, caller: { xds } }) =>
-    xds !== undefined && matches.some((match) => whySkipped(xds.kind, match) === reason);
-}
 
 function otherServices({ rule, rules }: RuleUse): Backend[] {
   return rule.split.backends.filter(({ service }) => service !== rules.service);
@@ -55,15 +54,25 @@ export const ROUTE_EXCEPTIONS: Readonly<
     affects: ({ caller, rule, rules }) =>
       caller.xds?.isForwarded === true && rule !== rules.fallback,
   },
-  "match-caller": { ignores: "a match by caller", affects: skipsMatch("match-caller") },
-  "match-host": { ignores: "a match by host", affects: skipsMatch("match-host") },
+  "match-caller": {
+    ignores: "a match by caller, unless it connects to the control plane with a service's identity",
+    affects: ({ matches, caller: { xds } }) =>
+      xds?.hasCallerName === false &&
+      matches.some(({ conditions }) => conditions.some(({ source }) => source === "caller")),
+  },
+  "match-host": {
+    effect: "a wildcard host does not match a channel's authority that has a port",
+    isMinor: true,
+    affects: ({ matches }) => matches.some(({ host }) => host.startsWith("*.")),
+  },
   "match-absent-query": {
-    ignores: "a match by an absent query parameter",
-    affects: skipsMatch("match-absent-query"),
+    effect:
+      "requests fail if their match needs the absence of a query parameter with a very long name",
+    affects: ({ matches }) => matches.some(({ conditions }) => conditions.some(isTooLongForEnvoy)),
   },
   "redirecting-rule": {
-    ignores: "the whole rule, which redirects",
-    affects: skipsMatch("redirecting-rule"),
+    effect: "calls that match a redirecting rule fail",
+    affects: ({ rule }) => rule.spec.redirect !== undefined,
   },
   "backend-port": {
     ignores: "the port of a backend",

@@ -1,15 +1,18 @@
 import { isEnvoy, type XdsClientKind } from "../../../../discovery/core/xds/client-kind.ts";
 import { isFailClosedRule } from "../../../../routing/core/guarded-route.ts";
 import type { CompiledMatch, MatchCondition } from "../../../../routing/core/request-match.ts";
-import type { RouteException } from "../../../../routing/core/route-fields.ts";
 import type { CompiledRule, ServiceRules } from "../../../../routing/core/service-rules.ts";
 import { clusterName, type XdsResourceName } from "../../../../routing/core/xds-resource-name.ts";
+import type { ServiceKey } from "../../../../shared/core/names.ts";
 import { withClosedSpellings } from "./closed-paths.ts";
 
 /** Decides which routing rules each kind of xDS client supports. Clients ACK even the settings they ignore. */
 
 /** grpcio 1.86 fails calls immediately if `max_stream_duration` is 2 s or less. */
 const MIN_C_CORE_TIMEOUT_MS = 5_000;
+
+/** Envoy rejects all routes if a regex needs over 100 RE2 instructions. The rest of the query regex needs about 30. */
+const MAX_NAME_PATTERN_LENGTH = 60;
 
 export interface XdsClientProfile {
   readonly id: string;
@@ -21,6 +24,8 @@ export interface XdsClientProfile {
   /** Whether the client is an Envoy whose listeners are unknown, so that it may never call the service. */
   readonly isUnconfirmed: boolean;
   readonly hasIdentity: boolean;
+  /** Whether the client connects with the identity of a service, which a match by caller needs. */
+  readonly hasCallerName: boolean;
   /** 40 for Envoy 1.40. */
   readonly envoyMinor: number | undefined;
 }
@@ -52,53 +57,87 @@ export function splitClusterNames({ service: key, rules, fallback }: ServiceRule
     .map(({ name }) => clusterName({ key, port: undefined, split: name }));
 }
 
-/**
- * Drops the conditions that a client cannot test from a deny-all rule. Skipping the rule instead would send its
- * requests to a broader rule.
- */
-function dropUntestableConditions(
-  client: XdsClientKind,
-  match: CompiledMatch<CompiledRule>,
-): CompiledMatch<CompiledRule> {
-  const host = isEnvoy(client) ? match.host : "*";
-  const isTested = (one: MatchCondition) =>
-    !whySkipped(client, { ...match, host, conditions: [one] });
-  return { ...match, host, conditions: match.conditions.filter(isTested) };
+export interface ClientMatch extends CompiledMatch<CompiledRule> {
+  /** Why the client must fail the matching requests. Skipping the match would send them to a broader rule. */
+  readonly failure?: string;
 }
 
-/** Returns the matches to send to a client, in order of precedence, with the conditions that it must test. */
+/**
+ * Returns the matches to send to a client, in order of precedence, with the conditions that it must test.
+ * @param caller the service of the client's identity. Without one, it matches no `caller`, like an agent without a name.
+ */
 export function matchesForClient(
   client: XdsClientKind,
   { index }: ServiceRules,
-): CompiledMatch<CompiledRule>[] {
+  caller: ServiceKey | undefined,
+): ClientMatch[] {
   const matches = isEnvoy(client) ? withClosedSpellings(index.matches) : index.matches;
   return matches.flatMap((given) => {
-    const match = isFailClosedRule(given.target.spec)
-      ? dropUntestableConditions(client, given)
-      : given;
-    if (whySkipped(client, match) !== undefined) return [];
-    if (isEnvoy(client)) return [match];
-    // Evaluate method and query conditions here: gRPC calls are POSTs without a query, and grpc-js ignores such tests.
-    const isMet = ({ source, holds }: MatchCondition): boolean =>
-      source === "header" || holds(source === "method" ? "POST" : "");
-    const conditions = match.conditions.filter(({ source }) => source === "header");
-    return match.conditions.every(isMet) ? [{ ...match, conditions }] : [];
+    const match = isFailClosedRule(given.target.spec) ? widened(client, given) : given;
+    const conditions: MatchCondition[] = [];
+    for (const condition of match.conditions) {
+      const value = constantValue(client, condition, caller);
+      if (value === undefined) conditions.push(condition);
+      else if (!condition.holds(value)) return [];
+    }
+    return isEnvoy(client) ? forEnvoy({ ...match, conditions }) : forGrpc({ ...match, conditions });
   });
 }
 
-export function whySkipped(
+/** Returns the value that all requests of a client have. gRPC calls are POSTs without a query, and grpc-js ignores such tests. */
+function constantValue(
   client: XdsClientKind,
-  match: CompiledMatch<CompiledRule>,
-): RouteException | undefined {
-  if (match.conditions.some(({ source }) => source === "caller")) return "match-caller";
-  if (isEnvoy(client)) {
-    const isAbsence = ({ source, text }: MatchCondition) =>
-      source === "query" && text.present === false;
-    return match.conditions.some(isAbsence) ? "match-absent-query" : undefined;
-  }
-  // Node's gRPC library rejects all routes if any route is a redirect.
-  if (match.target.spec.redirect !== undefined) return "redirecting-rule";
-  return match.host === "*" ? undefined : "match-host";
+  { source }: MatchCondition,
+  caller: ServiceKey | undefined,
+): string | undefined {
+  if (source === "caller") return caller ?? "";
+  if (isEnvoy(client) || source === "header") return undefined;
+  return source === "method" ? "POST" : "";
+}
+
+/** Drops the conditions from a deny-all rule that a client may evaluate differently than an agent. */
+function widened(client: XdsClientKind, match: ClientMatch): ClientMatch {
+  const conditions = match.conditions.filter(
+    (one) => one.source !== "caller" && !(isEnvoy(client) && isAbsentQuery(one)),
+  );
+  return { ...match, host: isEnvoy(client) ? match.host : "*", conditions };
+}
+
+/** Node's gRPC library rejects all routes if any route is a redirect. */
+function forGrpc(match: ClientMatch): ClientMatch {
+  const { name, spec } = match.target;
+  if (spec.redirect === undefined) return match;
+  return { ...match, failure: `the rule ${name} redirects, and gRPC cannot follow a redirect` };
+}
+
+function forEnvoy(match: ClientMatch): ClientMatch {
+  if (!match.conditions.some(isTooLongForEnvoy)) return match;
+  const conditions = match.conditions.filter((one) => !isTooLongForEnvoy(one));
+  const failure = `the rule ${match.target.name} names a query parameter that is too long`;
+  return { ...match, conditions, failure };
+}
+
+export function isAbsentQuery({ source, text }: MatchCondition): boolean {
+  return source === "query" && text.present === false;
+}
+
+export function isTooLongForEnvoy(condition: MatchCondition): boolean {
+  return isAbsentQuery(condition) && namePattern(condition.name).length > MAX_NAME_PATTERN_LENGTH;
+}
+
+/** Matches a `:path` whose query gives the parameter a value. Envoy's query matchers cannot be inverted. */
+export function queryPresenceRegex(name: string): string {
+  return String.raw`[^?]*\?(?:\C*&)?${namePattern(name)}=[^&]\C*`;
+}
+
+/** Matches a parameter's name with or without percent-encoding. */
+function namePattern(name: string): string {
+  return name.toWellFormed().replace(/[^\w-]/gu, (character) => {
+    const plain = character === " " ? "+" : character;
+    const escaped = plain.replace(/[!-~]/, "\\$&");
+    const encoded = encodeURIComponent(character);
+    return encoded === character ? escaped : `(?:${escaped}|${encoded})`;
+  });
 }
 
 export function timeoutFor(client: XdsClientKind, { handling }: CompiledRule): number | undefined {

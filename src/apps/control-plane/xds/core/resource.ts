@@ -41,6 +41,7 @@ export type XdsContent =
         | {
             readonly rules: ServiceRules;
             readonly named: XdsResourceName;
+            readonly caller: ServiceKey | undefined;
           }
         | undefined;
     }

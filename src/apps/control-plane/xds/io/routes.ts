@@ -29,8 +29,11 @@ import type { CompiledRule, ServiceRules } from "../../../../routing/core/servic
 import { clusterName, type XdsResourceName } from "../../../../routing/core/xds-resource-name.ts";
 import { msToDuration } from "../../../../shared/wire/duration.ts";
 import {
+  type ClientMatch,
+  isAbsentQuery,
   matchesForClient,
   mirrorsToOtherService,
+  queryPresenceRegex,
   timeoutFor,
   weightedClustersOf,
 } from "../core/client-routes.ts";
@@ -68,7 +71,8 @@ export function encodeRoute(content: Extract<XdsContent, { type: "route" }>): Ui
     queryParameters: [],
   };
   const plain: Route = { ...NO_ROUTE, match, action: { $case: "route", value: action } };
-  const matches = routing === undefined ? [] : matchesForClient(client, routing.rules);
+  const matches =
+    routing === undefined ? [] : matchesForClient(client, routing.rules, routing.caller);
   const hosts = new Set(["*", ...matches.map(({ host }) => host)]);
   // Envoy uses only the best-matching virtual host, so each also needs the routes of broader host patterns.
   const virtualHosts = [...hosts].map((host) => {
@@ -82,10 +86,13 @@ export function encodeRoute(content: Extract<XdsContent, { type: "route" }>): Ui
             ),
           );
     if (host === "*") return { name, domains: [host], routes };
-    // Agents ignore a host's final dot, but Envoy does not. Envoy rejects a domain that is listed twice.
-    return { name: host, domains: hosts.has(`${host}.`) ? [host] : [host, `${host}.`], routes };
+    // Agents ignore a host's final dot, but xDS clients do not. Envoy rejects a domain that is listed twice.
+    const names = hosts.has(`${host}.`) ? [host] : [host, `${host}.`];
+    // gRPC libraries compare the port too, and allow one wildcard in a domain.
+    const withPort = isEnvoy(client) || host.startsWith("*") ? [] : names.map((one) => `${one}:*`);
+    return { name: host, domains: [...names, ...withPort], routes };
   });
-  const ignorePortInHostMatching = hosts.size > 1;
+  const ignorePortInHostMatching = isEnvoy(client) && hosts.size > 1;
   return RouteConfiguration.encode({ name, virtualHosts, ignorePortInHostMatching }).finish();
 }
 
@@ -110,14 +117,14 @@ function withForwarding(route: Route, client: XdsClientKind, rule?: CompiledRule
   });
 }
 
-function routesOf(match: CompiledMatch<CompiledRule>, translation: Translation): Route[] {
+function routesOf(match: ClientMatch, translation: Translation): Route[] {
   const { target: rule, conditions } = match;
   const { spec, handling } = rule;
   const isProxy = isEnvoy(translation.client);
   const changes = isProxy ? handling.changes : undefined;
   const rewrite = isProxy ? (spec.redirect ?? spec.rewrite) : undefined;
   const of = (wanted: MatchCondition["source"]) =>
-    conditions.filter(({ source }) => source === wanted);
+    conditions.filter((one) => one.source === wanted && !isAbsentQuery(one));
   const common = {
     name: rule.name,
     requestHeadersToAdd: headersToAdd(changes?.request),
@@ -133,14 +140,17 @@ function routesOf(match: CompiledMatch<CompiledRule>, translation: Translation):
     match: {
       pathSpecifier,
       caseSensitive: isProxy && isFailClosedRule(spec) ? false : undefined,
-      headers: [...of("method"), ...of("header")].map(headerMatcher),
+      headers: [
+        ...[...of("method"), ...of("header")].map(headerMatcher),
+        ...conditions.filter(isAbsentQuery).map(absentQueryMatcher),
+      ],
       queryParameters: of("query").map(({ name, text }) => ({
         name,
         queryParameterMatchSpecifier: { $case: "stringMatch", value: stringMatcher(text) },
       })),
     },
     action:
-      spec.redirect === undefined
+      spec.redirect === undefined || match.failure !== undefined
         ? { $case: "route", value: { ...actionOf(match, translation), prefixRewrite } }
         : { $case: "redirect", value: redirectOf(spec.redirect, prefixRewrite, match) },
   }));
@@ -181,6 +191,11 @@ function headerMatcher({ source, name, text }: Omit<MatchCondition, "holds">): H
   return { name: source === "method" ? ":method" : name, headerMatchSpecifier, invertMatch };
 }
 
+function absentQueryMatcher({ name }: MatchCondition): HeaderMatcher {
+  const text = { regex: queryPresenceRegex(name) };
+  return { ...headerMatcher({ source: "header", name: ":path", text }), invertMatch: true };
+}
+
 function stringMatcher({ exact, prefix, regex = ".+" }: TextSpec): StringMatcher {
   if (exact !== undefined) return { matchPattern: { $case: "exact", value: exact } };
   if (prefix !== undefined) return { matchPattern: { $case: "prefix", value: prefix } };
@@ -202,11 +217,11 @@ function substitutionOf(path: string, { pattern, path: regex }: CompiledMatch<Co
   return { pattern: { regex: hasGroups ? `^(?:${regex})$` : "^.+$" }, substitution, hasGroups };
 }
 
-function actionOf(
-  match: CompiledMatch<CompiledRule>,
-  { client, named, rules, action }: Translation,
-): RouteAction {
-  const { target: rule } = match;
+function actionOf(match: ClientMatch, { client, named, rules, action }: Translation): RouteAction {
+  const { target: rule, failure } = match;
+  // A cluster with an invalid name is empty, and clients quote its name in their errors.
+  if (failure !== undefined)
+    return { ...action, clusterSpecifier: { $case: "cluster", value: failure } };
   const clusters = weightedClustersOf(rule, named);
   const [only] = clusters;
   const clusterSpecifier =
