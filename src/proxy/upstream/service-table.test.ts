@@ -331,3 +331,20 @@ test("in a full table, a service without instances makes room for a new one [ful
   expect(forgotten).toEqual(["preview-0"]);
   expect(table.lookup("default", "orders")?.candidates).toHaveLength(1);
 });
+
+test("an external endpoint with the weight 0 is no candidate, even if it is the last one", () => {
+  const { table } = tableWith();
+  table.subscribe("default", "orders");
+  let revision = 0;
+  const candidatesWith = (...weights: number[]) => {
+    const endpoints = weights.map((weight, i) => ({ url: `http://api${i}`, weight }));
+    const spec = JSON.stringify({ endpoints });
+    const resources = [{ kind: "ExternalService", revision: ++revision, spec }];
+    table.apply({ ...record("round_robin"), version: revision, resources }, TEST_EPOCH);
+    return table.entry(KEY)?.upstream.candidates.map(({ endpoint }) => endpoint.id);
+  };
+  expect(candidatesWith(1, 1)).toEqual(["api0:80", "api1:80"]);
+  expect(candidatesWith(0, 1)).toEqual(["api1:80"]);
+  expect(candidatesWith(0, 0)).toEqual([]);
+  expect(candidatesWith(1, 0)).toEqual(["api0:80"]);
+});

@@ -40,6 +40,11 @@ function explainLocalEndpoints(service: Service): string {
   const { place } = service.settings;
   if (place && [...service.loads].some((load) => isForOtherNode(load, place)))
     return `${key} has internalTrafficPolicy: Local, and no ready pod on the node ${place.node}; start one there`;
+  return explainStates(service);
+}
+
+function explainStates(service: Service): string {
+  const { key } = service;
   const counts = new Map<EndpointState | "in maintenance", number>();
   for (const { endpoint } of service.loads) {
     const state = endpoint.isInMaintenance ? "in maintenance" : endpoint.state;
@@ -50,6 +55,8 @@ function explainLocalEndpoints(service: Service): string {
       return `this release cannot read the ExternalService ${key}; upgrade it`;
     return `${key} has no endpoints: ${service.transport.whyAbsent ?? "no instance is registered; start one, or check the name"}`;
   }
+  if (service.externalAccess && counts.has("in maintenance"))
+    return `all endpoints of the ExternalService ${key} have the weight 0; raise a weight`;
   const states = [...counts].map(([state, count]) => `${count} ${state}`).join(", ");
   const advice = counts.has("in maintenance")
     ? "start another instance, or end the maintenance"

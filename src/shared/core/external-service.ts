@@ -140,7 +140,8 @@ function toEndpoint(
     weight,
     priority,
     locality: NO_LOCALITY,
-    state: "healthy",
+    // Maintenance does not cover external endpoints, so the weight 0 stands for it.
+    ...(weight === 0 ? { state: "draining", isInMaintenance: true } : { state: "healthy" }),
     metadata: new Map(Object.entries(metadata)),
     hash,
     operatorRevision: 0,
