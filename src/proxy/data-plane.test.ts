@@ -1,3 +1,4 @@
+import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { anEndpoint, aSnapshot } from "../../test/support/client/endpoint-updates.ts";
@@ -7,7 +8,9 @@ import {
   FakeWatchSource,
 } from "../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
+import { scratchFolder } from "../../test/support/harness/scratch-folder.ts";
 import { dataPlaneConfig } from "../../test/support/mesh/data-plane-config.ts";
+import { createEndpointFile } from "../client/endpoint-file/endpoint-file.ts";
 import type { AgentSnapshot, SavedAgentSnapshot } from "../client/last-known-good.ts";
 import { NO_LOCALITY } from "../shared/core/instance.ts";
 import { SAVE_RETRY_MS } from "../shared/timing/retried-save.ts";
@@ -64,6 +67,27 @@ test("after a restart, an agent tells the server which replication positions it 
   expect(disk.saved).toMatchObject({ positions });
   expect(started(disk).watchSource.hellos).toMatchObject([{ seen: positions }]);
 });
+
+test.each([
+  [true, []],
+  [false, ["a"]],
+])(
+  "after a restart without a control plane, a draining endpoint with maintenance %s leaves the candidates %j",
+  async (isInMaintenance, ids) => {
+    const disk: { saved: SavedAgentSnapshot | undefined } = { saved: undefined };
+    const { clock, watchSource } = started(disk);
+    watchSource.last.welcome();
+    const endpoint = { ...anEndpoint("a"), state: "draining", isInMaintenance } as const;
+    watchSource.last.listener.update(aSnapshot([endpoint], { version: 1 }));
+    clock.advance(SAVE_RETRY_MS);
+    await nextTurn();
+    const file = createEndpointFile(join(scratchFolder(), "last-known-good"), clock, expect.fail);
+    await file.save(disk.saved ?? expect.fail("nothing was saved"));
+    const service = started({ saved: file.load() }).plane.table.lookup("default", "orders");
+    expect([...(service?.loads ?? [])]).toHaveLength(1);
+    expect(service?.candidates.map(({ endpoint }) => endpoint.id)).toEqual(ids);
+  },
+);
 
 test("a unix socket endpoint is skipped with one warning until this process registers an instance on that socket", () => {
   const { watchSource, plane, log } = started({ saved: undefined });
