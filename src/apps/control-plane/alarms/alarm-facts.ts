@@ -135,15 +135,21 @@ export class AlarmFactsCollector {
 
   /** @param frozen the services whose lease expiry is suspended; `fleet` means all services */
   #measurer(frozen: ReadonlySet<string>, nowMs: number) {
-    const { replica } = this.#plane;
+    const { replica, discovery } = this.#plane;
     for (const key of this.#drainingSinceMs.keys())
       if (!replica.registry.services.has(key)) this.#drainingSinceMs.delete(key);
-    return ({ key, states }: RegisteredService): ServiceMeasurements => {
+    return ({ key, states, records }: RegisteredService): ServiceMeasurements => {
       const isFrozen = frozen.has("fleet") || frozen.has(key);
       const health = this.#health.services.get(key);
+      const endpoints = states.draining > 0 ? (discovery.find(key)?.endpoints() ?? []) : [];
+      const resting = endpoints.filter(({ isInMaintenance }) => isInMaintenance).length;
+      const usableCount =
+        states.healthy + Math.max(0, states.draining - resting) + (isFrozen ? states.suspect : 0);
+      // An operator who takes every instance out intends the outage. If the others have failed, nobody does.
+      const isUnplannedOutage = usableCount === 0 && resting < records.size;
       return {
-        usableCount: states.healthy + states.draining + (isFrozen ? states.suspect : 0),
-        isMuted: this.#isMuted(key, states.draining > 0, nowMs),
+        usableCount,
+        isMuted: this.#isMuted(key, states.draining > 0, nowMs) && !isUnplannedOutage,
         hasFailingCallers: health?.hasFailingCallers(nowMs) ?? false,
         incidents: health?.incidents(nowMs) ?? {},
       };

@@ -224,3 +224,28 @@ test("after a reconfiguration, active alarms are sent only to the new channels",
   await pass(clock, 30_000);
   expect([first.told, same.told]).toEqual([[`+${ORDERS}`], [`-${ORDERS}`]]);
 });
+
+test.each([
+  ["unhealthy", [`+${ORDERS}`]],
+  ["healthy", []],
+] as const)(
+  "with one instance in maintenance and one that is %s, the alarms are %j",
+  async (health, told) => {
+    const clock = new FakeClock();
+    const plane = aControlPlane(clock);
+    const channel = new TestChannel();
+    watchOver(plane, channel, { clock });
+    report(plane, health, 1);
+    const address = { kind: "ip", value: "10.9.9.9" } as const;
+    plane.replica.register(aRegisterInput({ id: "resting", address, leaseMs: 300_000 }));
+    const request = { target: address.value, reason: "" };
+    await plane.access.maintenance.start(
+      { name: "ana", peer: "" },
+      request,
+      0,
+      new AbortController().signal,
+    );
+    await pass(clock, 120_000);
+    expect(channel.told).toEqual(told);
+  },
+);
