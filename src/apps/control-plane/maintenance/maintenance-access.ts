@@ -103,13 +103,15 @@ export class MaintenanceAccess implements MaintenanceService {
     }
     this.#allow(caller, record.spec, "start");
     this.#checkSize(record, request);
-    await this.#store(caller, record).catch((error: unknown) => {
+    await this.#store(caller, record).catch(async (error: unknown) => {
       if (instances.length === 0) throw error;
       const fields = { target: targetText(spec), problem: errorMessage(error) };
       this.#parts.log.warn(
         fields,
         "the maintenance was not stored, so it ends with the current registrations",
       );
+      if (api === "Eureka")
+        for (const one of this.#instancesOf(record)) await this.#records.markOverride(one);
     });
   }
 

@@ -5,10 +5,13 @@ import type { InstanceRecord } from "../../../registry/core/record.ts";
 import type { RegistryObserver } from "../../../registry/core/registry-listener.ts";
 import type { JournaledRegistry } from "../../../registry/journaled-registry.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
+import { renewsAtAnyReplica } from "../../../shared/core/eureka-native.ts";
 import type { InstanceId, ServiceKey } from "../../../shared/core/names.ts";
 import { resourceKey, splitResourceKey } from "../../../shared/core/resource.ts";
+import type { ValidInstance } from "../../../shared/core/validate-instance.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { decodeConsulNative } from "../compat/consul/registration.ts";
+import { decodeEurekaNative, withOverrideRevision } from "../compat/eureka/native.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
 import type { Resources } from "../resources/resources.ts";
 import { Coverage, type CoveredInstance, type MaintenanceRecord } from "./coverage.ts";
@@ -146,6 +149,16 @@ export class MaintenanceRecords implements RegistryObserver {
     return revision.revision;
   }
 
+  /** Notes in a Eureka registration that its drain is an override. Unlike a record, this needs no quorum. */
+  async markOverride(record: InstanceRecord): Promise<void> {
+    const { registry } = this.#options;
+    const { instance, defaults, operatorRevision } = record;
+    if (record.isGone || !record.isDraining || !renewsAtAnyReplica(instance)) return;
+    const native = withOverrideRevision(instance.native ?? "", operatorRevision);
+    const marked = { ...instance, native, registrationId: "", generation: 0 } as ValidInstance;
+    await registry.trySave(registry.registerAlone({ instance: marked, defaults }));
+  }
+
   /** Cancels an instance's drain. If a record covers the instance, the drain continues as that record's. */
   async undrain(record: InstanceRecord): Promise<void> {
     const { registry, clock } = this.#options;
@@ -178,6 +191,8 @@ export class MaintenanceRecords implements RegistryObserver {
 
   #isInMaintenance(service: ServiceKey, draining: Endpoint): boolean {
     if (this.covering(service, draining).length > 0) return true;
+    if (decodeEurekaNative(draining.native).overrideRevision === draining.operatorRevision)
+      return true;
     // A peer's decision may arrive before its record, and Consul's maintenance has no record if it began without a quorum.
     const record = this.#options.registry.records.services.get(service)?.records.get(draining.id);
     const consul = decodeConsulNative(draining.native);

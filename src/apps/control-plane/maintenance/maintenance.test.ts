@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { TestConsul } from "../../../../test/support/control-plane/consul-listener.ts";
 import {
   aControlPlane,
@@ -295,8 +295,7 @@ test("maintenance starts after the resource store was replaced by one with lower
   expect(draining(restarted)).toEqual(["a"]);
 });
 
-test("a Eureka override is listed as maintenance, and ends with a deregistration as in Eureka", async () => {
-  const { plane, maintenance } = mesh();
+function eurekaAt(plane: ControlPlane) {
   const api = eurekaApi(plane.access.registry);
   const ask = (method: string, path: string, query = "", body = "") =>
     api({
@@ -315,7 +314,38 @@ test("a Eureka override is listed as maintenance, and ends with a deregistration
     ipAddr: "10.0.0.9",
     port: { $: 80, "@enabled": "true" },
   };
-  const enter = () => ask("POST", "", "", JSON.stringify({ instance }));
+  const enter = (more = {}) =>
+    ask("POST", "", "", JSON.stringify({ instance: { ...instance, ...more } }));
+  return { ask, enter };
+}
+
+test("a Eureka override without a quorum is no last resort, and does not mark a later drain", async () => {
+  const store = new MemoryStore();
+  const { plane, clock } = mesh({ store });
+  const { ask, enter } = eurekaAt(plane);
+  vi.spyOn(plane.resources, "update").mockRejectedValue(new Error("no quorum"));
+  await enter();
+  expect(await ask("PUT", "e/status", "value=OUT_OF_SERVICE")).toMatchObject({ status: 200 });
+  expect(simpleList(plane, "web")).toEqual([]);
+  await enter({ lastDirtyTimestamp: 5, metadata: { a: "b" } });
+  expect([draining(plane), simpleList(plane, "web")]).toEqual([["e"], []]);
+  clock.advance(1_500);
+  await new Promise(setImmediate);
+  const again = aControlPlane(clock, { store });
+  expect([draining(again), simpleList(again, "web")]).toEqual([["e"], []]);
+  await ask("DELETE", "e/status");
+  expect([draining(plane), simpleList(plane, "web")]).toEqual([[], ["e"]]);
+  await plane.replica.drain(
+    { ...aLeaseKey("e"), service: serviceKey("default", "web") },
+    0,
+    signal,
+  );
+  expect([draining(plane), simpleList(plane, "web")]).toEqual([["e"], ["e"]]);
+});
+
+test("a Eureka override is listed as maintenance, and ends with a deregistration as in Eureka", async () => {
+  const { plane, maintenance } = mesh();
+  const { ask, enter } = eurekaAt(plane);
   await enter();
   await ask("PUT", "e/status", "value=OUT_OF_SERVICE");
   await enter();

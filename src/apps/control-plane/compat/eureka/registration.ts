@@ -28,7 +28,7 @@ import { defaultEurekaFields, SECURE_PORT } from "./entry.ts";
 import { type EurekaFields, eurekaFieldsSchema } from "./fields.ts";
 import { nonDefaultEurekaFields } from "./kept-fields.ts";
 import { eurekaServiceKeyOf, toInstanceId } from "./names.ts";
-import { decodeEurekaNative, encodeEurekaNative } from "./native.ts";
+import { decodeEurekaNative, encodeEurekaNative, withOverrideRevision } from "./native.ts";
 
 const bodySchema = z.compile(z.object({ instance: eurekaFieldsSchema }));
 
@@ -53,7 +53,8 @@ export function parseEurekaRegistration(
   const key = eurekaServiceKeyOf(registry, namespace, application, id);
   const { service } = splitServiceKey(key);
   const dirtyMs = fields.lastDirtyTimestamp ?? 0;
-  const present = registry.holderOf(key, id)?.instance;
+  const holder = registry.holderOf(key, id);
+  const present = holder?.instance;
   // As in Eureka, a registration older than the stored one counts only as a heartbeat.
   if (
     present !== undefined &&
@@ -84,7 +85,10 @@ export function parseEurekaRegistration(
     priority: 0,
     locality: localityOf(metadata["zone"]),
     metadata: fits ? joined : addMetadataWithinLimits(new Map(), Object.entries(metadata)),
-    native: encodeEurekaNative(application, dirtyMs, fits ? undefined : { ...kept, metadata }),
+    native: withOverrideRevision(
+      encodeEurekaNative(application, dirtyMs, fits ? undefined : { ...kept, metadata }),
+      holder?.isDraining ? decodeEurekaNative(present?.native).overrideRevision : undefined,
+    ),
     health: status === "UP" ? "healthy" : "unhealthy",
     // The registry derives the registration id and generation, so a restarted process is accepted immediately.
     registrationId: "" as RegistrationId,
