@@ -350,7 +350,7 @@ async function applyTenantRule(match: object): Promise<void> {
   const spec = JSON.stringify({ rules });
   await plane.resources.apply(
     [{ kind: "Route", namespace: "default", name: "orders", etag: "", source: "", spec }],
-    { etag: "", isValidateOnly: false, requestId: "", changedBy: "ann" },
+    { isValidateOnly: false, requestId: "", changedBy: "ann" },
   );
   clock.advance(10);
 }
