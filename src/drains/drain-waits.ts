@@ -11,14 +11,12 @@ import type {
   PendingAgentsAnswer,
   PendingAgentsQuery,
 } from "../discovery/core/drain-state/drain-question.ts";
-import type { EndpointFilter, ServiceView } from "../discovery/core/service-view.ts";
-import type { Discovery } from "../discovery/discovery.ts";
+import type { ServiceView } from "../discovery/core/service-view.ts";
 import type { Registry } from "../registry/core/registry.ts";
-import type { Clock } from "../shared/timing/clock.ts";
 import type { ClusterWait, Inquiry } from "./cluster-wait.ts";
 import type { DrainResult } from "./core/drain-result.ts";
 import type { DrainCondition } from "./drain-condition.ts";
-import { replacedSince } from "./replacements.ts";
+import { type ReplacementOptions, Replacements } from "./replacements.ts";
 import { StandInConfirmations, type StandIns } from "./stand-ins.ts";
 
 type DrainQuery = DrainQuestion & Pick<PendingAgentsQuery, "lostAgentIds" | "standIn">;
@@ -26,15 +24,11 @@ type DrainQuery = DrainQuestion & Pick<PendingAgentsQuery, "lostAgentIds" | "sta
 /** After a short outage, an instance's replacement and its callers need this long to reconnect to a new replica. */
 const RECONNECTED_AFTER_MS = 5_000;
 
-export interface DrainWaiterOptions {
+export interface DrainWaiterOptions extends ReplacementOptions {
   readonly wait: ClusterWait;
   readonly conditions: readonly DrainCondition[];
-  readonly clock: Clock;
-  readonly discovery: Discovery;
   readonly registry: Registry;
   readonly replicaId: string;
-  /** Selects the endpoints of a service that agents may call; `undefined` if they may call all. */
-  readonly allowedEndpoints: (view: ServiceView) => EndpointFilter | undefined;
   readonly standIns: StandIns;
 }
 
@@ -42,11 +36,13 @@ export interface DrainWaiterOptions {
 export class DrainWaiter {
   readonly #options: DrainWaiterOptions;
   readonly #confirmations: StandInConfirmations;
+  readonly #replacements: Replacements;
   readonly #reconnectedAtMs: number;
 
   constructor(options: DrainWaiterOptions) {
     this.#options = options;
     this.#confirmations = new StandInConfirmations(options.standIns, options.clock);
+    this.#replacements = new Replacements(options);
     this.#reconnectedAtMs = options.clock.nowMs() + RECONNECTED_AFTER_MS;
   }
 
@@ -127,8 +123,8 @@ export class DrainWaiter {
   }
 
   #replacement(query: DrainQuery, view: ServiceView, agents: readonly ServiceAgent[]): Replacement {
-    const { allowedEndpoints, standIns } = this.#options;
-    const sinceVersion = replacedSince(view, query.instanceId, allowedEndpoints(view));
+    const { standIns } = this.#options;
+    const sinceVersion = this.#replacements.since(view, query.instanceId, agents);
     if (sinceVersion !== undefined) return { state: "known", sinceVersion };
     return query.standIn ? standIns.replacementBy(query, query.standIn, agents) : NO_REPLACEMENT;
   }

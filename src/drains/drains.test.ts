@@ -42,6 +42,76 @@ beforeEach(() => {
   plane.replica.register(aRegisterInput({ id: "b", registrationId: "rb" as never }));
 });
 
+function route(service: string, ...backends: object[]): void {
+  const resource = { kind: "Route", spec: JSON.stringify({ rules: [{ backends }] }), revision: 1 };
+  plane.discovery.attach(`default/${service}` as ServiceKey, [resource], true);
+  plane.discovery.commit();
+}
+
+function register(id: string, more: Parameters<typeof aRegisterInput>[0] = {}): void {
+  plane.replica.register(aRegisterInput({ id, registrationId: `r${id}` as never, ...more }));
+  plane.discovery.commit();
+}
+
+/** Lets an idle agent acknowledge these services, and returns what still blocks the drain of `a`. */
+async function blockersAfterAck(
+  agent: TestAgent,
+  services = ["orders"],
+): Promise<string[] | undefined> {
+  await drain(0);
+  clock.advance(10);
+  for (const { namespace, service, version, chunk } of agent.updates) {
+    const nonce = { type: "endpoints" as const, namespace, service, version, chunk };
+    if (services.includes(service))
+      agent.session.acknowledge([{ nonce, rejected: [], digestMismatch: false, held: false }]);
+  }
+  agent.inFlight("a", "ra", 0);
+  return reasons((await drain(0)).answer);
+}
+
+const LAST = ["cp last-endpoint"];
+
+describe("the drain of a subset's last instance", () => {
+  const subset = { tenant: "a" };
+  const metadata = new Map([["tenant", "a"]]);
+  const spare = { service: "spare", fallback: true };
+  const both = ["orders", "spare"];
+  beforeEach(() => register("a", { metadata }));
+
+  test.each([spare, { service: "spare" }])(
+    "ends once agents know an instance of the rule's other service %j",
+    async (other) => {
+      route("orders", { subset }, other);
+      const agent = new TestAgent(plane, "agent").watch().watch("spare");
+      expect(await blockersAfterAck(agent, both)).toEqual(LAST);
+      register("s", { service: "spare" });
+      expect(await blockersAfterAck(agent)).toEqual(LAST);
+      agent.ack();
+      // The agent may have used the instance since its last report.
+      expect(reasons((await drain(0)).answer)).toEqual(["agent not-acknowledged"]);
+      expect(await blockersAfterAck(agent, both)).toEqual([]);
+    },
+  );
+
+  test("waits if the fallback's own Route selects none of its instances", async () => {
+    route("orders", { subset }, spare);
+    route("spare", { subset });
+    register("s", { service: "spare" });
+    const agent = new TestAgent(plane, "agent").watch().watch("spare");
+    expect(await blockersAfterAck(agent, both)).toEqual(LAST);
+  });
+
+  test("waits if requests can arrive after two forwards, because those use no other service", async () => {
+    route("orders", { subset }, spare);
+    route("api", { service: "orders" });
+    register("s", { service: "spare" });
+    const agent = new TestAgent(plane, "agent").watch().watch("spare");
+    expect(await blockersAfterAck(agent, both)).toEqual([]);
+    route("gateway", { service: "api" });
+    expect(await blockersAfterAck(agent, both)).toEqual(LAST);
+  });
+});
+
 describe("a drain", () => {
   test("a drain is safe immediately when no agent watches the service", async () => {
     expect((await drain()).answer).toMatchObject({ outcome: "safe", agentCount: 0 });

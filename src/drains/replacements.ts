@@ -1,42 +1,142 @@
-import type { ServiceView } from "../discovery/core/service-view.ts";
+import type { ServiceAgent } from "../discovery/core/drain-state/drain-barrier.ts";
+import type { EndpointFilter, ServiceView } from "../discovery/core/service-view.ts";
+import { withRegisteredWeight } from "../discovery/core/weighted-endpoint.ts";
+import type { Discovery } from "../discovery/discovery.ts";
 import { compiledRulesOf } from "../discovery/view-rules.ts";
 import { isInSubset } from "../routing/core/label-subset.ts";
-import { lastResortSubsetsOf } from "../routing/core/last-resort.ts";
-import type { ServiceRules } from "../routing/core/service-rules.ts";
+import { type LastResortUse, lastResortUsesOf } from "../routing/core/last-resort.ts";
+import { type Backend, backendsAndFallbacks } from "../routing/core/split.ts";
 import type { Endpoint } from "../shared/core/endpoint.ts";
-import type { InstanceId } from "../shared/core/names.ts";
+import type { InstanceId, ServiceKey } from "../shared/core/names.ts";
+import type { Clock } from "../shared/timing/clock.ts";
+import { ForwardingRoutes } from "./forwarding-routes.ts";
 
-type Filter = (endpoint: Endpoint) => boolean;
-
-/** Every acknowledgement asks again, and `ServiceView.otherSince` caches by the identity of its filter. */
-const cache = new WeakMap<ServiceRules, { isAllowed: Filter | undefined; filters: Filter[] }>();
-
-/**
- * Returns the version since which agents know a replacement for an instance in every rule that may use it;
- * `undefined` if one rule has none. Only an instance that the rule selects is a replacement.
- * @param isAllowed selects the endpoints that agents may call
- */
-export function replacedSince(
-  view: ServiceView,
-  id: InstanceId,
-  isAllowed: Filter | undefined,
-): number | undefined {
-  const { rules } = compiledRulesOf(view);
-  const own = view.get(id);
-  const filters = rules && own ? filtersOf(rules, isAllowed).filter((has) => has(own)) : [];
-  if (filters.length === 0) return view.otherSince(id, isAllowed);
-  const versions = filters.map((filter) => view.otherSince(id, filter));
-  return versions.every((one) => one !== undefined) ? Math.max(...versions) : undefined;
+export interface ReplacementOptions {
+  readonly clock: Clock;
+  readonly discovery: Discovery;
+  /** Selects the endpoints of a service that agents may call; `undefined` if they may call all. */
+  readonly allowedEndpoints: (view: ServiceView) => EndpointFilter | undefined;
 }
 
-function filtersOf(rules: ServiceRules, isAllowed: Filter | undefined): Filter[] {
-  const known = cache.get(rules);
-  if (known !== undefined && known.isAllowed === isAllowed) return known.filters;
-  const filters = lastResortSubsetsOf(rules).map(
-    (subset): Filter =>
-      (one) =>
-        isInSubset(one.metadata, subset) && isAllowed?.(one) !== false,
-  );
-  cache.set(rules, { isAllowed, filters });
-  return filters;
+/** The version since which a service has had an instance that takes the requests of one rule. */
+interface Successor {
+  readonly service: ServiceKey;
+  readonly since: number;
+}
+
+interface Finding {
+  readonly version: number;
+  readonly isAllowed: EndpointFilter | undefined;
+  /** `undefined` if some requests have no successor. */
+  readonly successors: readonly Successor[] | undefined;
+}
+
+/** Decides whether other local instances take all requests of a draining instance. */
+export class Replacements {
+  readonly #options: ReplacementOptions;
+  /** Every acknowledgement asks again, usually with no change in between. */
+  readonly #findings = new WeakMap<Endpoint, Finding>();
+  readonly #republishing = new Set<ServiceView>();
+  #routes: ForwardingRoutes | undefined;
+
+  constructor(options: ReplacementOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns the version since which agents know a replacement for an instance in every rule that may use it;
+   * `undefined` if one rule has none. Only an instance that the rule selects is a replacement.
+   */
+  since(view: ServiceView, id: InstanceId, agents: readonly ServiceAgent[]): number | undefined {
+    const own = view.get(id);
+    if (own === undefined) return view.otherSince(id);
+    const { successors } = this.#findingOf(view, own);
+    if (!successors?.every((one) => one.service === view.key || this.#isKnown(one, agents)))
+      return undefined;
+    const since = Math.max(...successors.map((one) => one.since));
+    if (since > view.version) this.#republish(view, id);
+    return since;
+  }
+
+  #findingOf(view: ServiceView, own: Endpoint): Finding {
+    const { version } = this.#options.discovery;
+    const isAllowed = this.#options.allowedEndpoints(view);
+    const known = this.#findings.get(own);
+    if (known?.version === version && known.isAllowed === isAllowed) return known;
+    // An endpoint that agents may not call has only callers to which the restriction does not apply.
+    const fits: EndpointFilter = (one) =>
+      one.id !== own.id && (isAllowed?.(own) !== true || isAllowed(one));
+    const finding = { version, isAllowed, successors: this.#successorsOf(view, own, fits) };
+    this.#findings.set(own, finding);
+    return finding;
+  }
+
+  #successorsOf(view: ServiceView, own: Endpoint, fits: EndpointFilter): Successor[] | undefined {
+    // Callers that ignore Routes need an instance of the service itself.
+    const all = [successorIn(view, fits)];
+    for (const { subset, alternatives } of this.#usesOf(view)) {
+      if (!isInSubset(own.metadata, subset)) continue;
+      let found = successorIn(view, (one) => fits(one) && isInSubset(one.metadata, subset));
+      for (const other of alternatives) found ??= this.#successorAt(other);
+      all.push(found);
+    }
+    return all.every((one) => one !== undefined) ? all : undefined;
+  }
+
+  #usesOf(view: ServiceView): LastResortUse[] {
+    const { discovery } = this.#options;
+    if (this.#routes?.version !== discovery.version) this.#routes = new ForwardingRoutes(discovery);
+    const { rules } = compiledRulesOf(view);
+    return rules ? lastResortUsesOf(rules, this.#routes.allowsFallbackServices(view.key)) : [];
+  }
+
+  /** Another service counts only if each of its rules has one of its own instances, whichever rule a request matches. */
+  #successorAt({ service, subset }: Backend): Successor | undefined {
+    const view = this.#options.discovery.find(service);
+    if (view === undefined) return undefined;
+    const isAllowed = this.#options.allowedEndpoints(view);
+    const rules = subset === undefined ? compiledRulesOf(view).rules : undefined;
+    const groups = rules
+      ? [rules.fallback, ...rules.rules].map(({ split }) => backendsAndFallbacks(split))
+      : [[{ service, subset, status: undefined }]];
+    let since = 0;
+    for (const backends of groups) {
+      if (backends.every(({ status }) => status !== undefined)) continue;
+      const isSelected: EndpointFilter = ({ metadata }) =>
+        backends.some((one) => one.service === service && isInSubset(metadata, one.subset));
+      const found = view.usableSince((one) => isSelected(one) && isAllowed?.(one) !== false);
+      if (found === undefined) return undefined;
+      since = Math.max(since, found);
+    }
+    return { service, since };
+  }
+
+  /** An xDS client states by itself whether it keeps the draining instance. */
+  #isKnown({ service, since }: Successor, agents: readonly ServiceAgent[]): boolean {
+    const behind = this.#options.discovery
+      .agentsOf(service)
+      .filter((one) => one.ackedVersion < since && !one.callsBefore && one.lostForMs === undefined);
+    const ids = new Set(behind.map(({ agentId }) => agentId));
+    return !agents.some(({ agentId }) => ids.has(agentId));
+  }
+
+  /** Agents may have used the instance until another service took over, and report such requests only with a new version. */
+  #republish(view: ServiceView, id: InstanceId): void {
+    if (this.#republishing.has(view)) return;
+    this.#republishing.add(view);
+    const { clock, discovery } = this.#options;
+    // A drain can be checked while a version is being published.
+    clock.after(0, () => {
+      discovery.commit();
+      const own = view.get(id);
+      if (own !== undefined) discovery.republish(view.key, withRegisteredWeight(own));
+      discovery.commit();
+      this.#republishing.delete(view);
+    });
+  }
+}
+
+function successorIn(view: ServiceView, isWanted: EndpointFilter): Successor | undefined {
+  const since = view.usableSince(isWanted);
+  return since === undefined ? undefined : { service: view.key, since };
 }

@@ -107,7 +107,7 @@ export class ServiceView {
     // Cached, because every acknowledgement calls this method, usually with no change in between.
     if (known?.id === id && known.atVersion === this.version && known.canReplace === canReplace)
       return known.since;
-    const since = this.#findOther(id, canReplace);
+    const since = this.usableSince((one) => one.id !== id && canReplace?.(one) !== false);
     this.#otherSince = { id, atVersion: this.version, canReplace, since };
     return since;
   }
@@ -150,11 +150,11 @@ export class ServiceView {
     return new Set([...removed, ...draining]);
   }
 
-  #findOther(id: InstanceId, canReplace: EndpointFilter = () => true): number | undefined {
+  /** Returns the version since which agents know one of the wanted endpoints as usable; `undefined` if none is. */
+  usableSince(isWanted: EndpointFilter): number | undefined {
     const others = new Set<InstanceId>();
     for (const endpoint of this.#endpoints.values()) {
-      if (endpoint.id !== id && canTakeOver(endpoint) && canReplace(endpoint))
-        others.add(endpoint.id);
+      if (canTakeOver(endpoint) && isWanted(endpoint)) others.add(endpoint.id);
     }
     if (others.size === 0) return undefined;
     let version: number | undefined;

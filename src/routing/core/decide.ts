@@ -56,7 +56,7 @@ export interface RoutingDecision extends RoutedTarget {
 export const MAX_HOPS = 8;
 
 /** From this hop on, only a service's own backends replace an empty one. Judging further services takes exponential time. */
-const LAST_HOP_OF_FALLBACKS = 2;
+export const LAST_HOP_OF_FALLBACKS = 2;
 
 /**
  * Routes a request by a service's rules. If the backend is another service, that service's rules apply too, but no rule

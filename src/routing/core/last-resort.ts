@@ -29,15 +29,29 @@ export function lastResortOf(
   return lastResort;
 }
 
-/** Returns the subsets in which a draining instance serves until the same subset has a replacement. */
+/** A rule sends requests to a draining instance in `subset` until that subset or an alternative has a healthy instance. */
+export interface LastResortUse {
+  readonly subset: LabelSubset;
+  /** The rule's backends and fallbacks in other services. */
+  readonly alternatives: readonly Backend[];
+}
+
+/** @param allowsOthers whether another service may replace a backend */
+export function lastResortUsesOf(rules: ServiceRules, allowsOthers: boolean): LastResortUse[] {
+  const splits = new Set([rules.fallback, ...rules.rules].map(({ split }) => split));
+  return [...splits].flatMap((split) => {
+    const subsets = new Set(split.backends.map((one) => lastResortOf(rules, split, one)?.subset));
+    const alternatives = backendsAndFallbacks(split).filter(
+      ({ service, status }) => allowsOthers && service !== rules.service && status === undefined,
+    );
+    return [...subsets].flatMap((subset) => (subset ? [{ subset, alternatives }] : []));
+  });
+}
+
+/** Returns the subsets in which a draining instance may serve until the same subset has a replacement. */
 export function lastResortSubsetsOf(rules: ServiceRules): LabelSubset[] {
-  const subsets = new Map<string, LabelSubset>();
-  for (const { split } of [rules.fallback, ...rules.rules])
-    for (const backend of split.backends) {
-      const subset = lastResortOf(rules, split, backend)?.subset;
-      if (subset !== undefined) subsets.set(JSON.stringify(subset), subset);
-    }
-  return [...subsets.values()];
+  const uses = lastResortUsesOf(rules, false);
+  return [...new Map(uses.map(({ subset }) => [JSON.stringify(subset), subset])).values()];
 }
 
 /** Returns the distinct labels by which the Route selects those backends that are in its own service, without a rollout's labels. */
