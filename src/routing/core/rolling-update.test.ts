@@ -63,6 +63,19 @@ test("a held pod stays unready when a newer version supersedes its rollout", () 
   expect(hold.review(own.metadata, next, [own, aPod("v1")], 1_000)).toContain("withdrawn");
 });
 
+test.each([
+  ["kubernetes.ca", "a", "a", true],
+  ["kubernetes.ca", "a", "b", false],
+  ["kubernetes.ca", "a", undefined, false],
+  ["kubernetes.cluster", "east", "west", false],
+])("with %s %s, an old pod of the cluster %s holds a new one: %s", (key, ours, theirs, isHeld) => {
+  const [own, old] = [aPod("v2"), aPod("v1")];
+  own.metadata.set(key, ours);
+  if (theirs !== undefined) old.metadata.set(key, theirs);
+  const why = new ReadinessHold().review(own.metadata, RUNNING, [own, old], 0);
+  expect(why !== undefined).toBe(isHeld);
+});
+
 test("the pods of a Deployment are recognised by their names, even if Kubernetes has cut them", () => {
   const of = (pod: string) => deploymentOf(new Map([["kubernetes.pod", pod]]));
   expect(of("orders-api-5d4f9c7b66-x7k2p")).toBe("orders-api");

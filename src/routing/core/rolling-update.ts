@@ -5,7 +5,11 @@
 import { endpointRank, ORDINARY_RANK } from "../../balancing/core/endpoint-class.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import type { Metadata } from "../../shared/core/instance.ts";
-import { KUBE_POD_KEY } from "../../shared/core/kubernetes-metadata.ts";
+import {
+  KUBE_CA_KEY,
+  KUBE_CLUSTER_KEY,
+  KUBE_POD_KEY,
+} from "../../shared/core/kubernetes-metadata.ts";
 import { type RolloutRole, type RolloutVersions, roleOf } from "./rollout-roles.ts";
 
 /** A Deployment's pod is named after it, followed by a hash and a random suffix in Kubernetes' alphabet without vowels. */
@@ -33,10 +37,18 @@ function isHealthy(member: Member): boolean {
   return endpointRank(member) === ORDINARY_RANK;
 }
 
-/** @returns `undefined` if the instance is no pod of a Deployment */
+/**
+ * Identifies a pod's Deployment, whose name may also exist in other clusters of the mesh.
+ * @returns `undefined` if the instance is no pod of a Deployment
+ */
 export function deploymentOf(metadata: Metadata): string | undefined {
   const pod = metadata.get(KUBE_POD_KEY) ?? "";
-  return (pod.length === LONGEST_POD_NAME ? pod : POD_NAME.exec(pod)?.[1])?.slice(0, KEPT_LENGTH);
+  const name = (pod.length === LONGEST_POD_NAME ? pod : POD_NAME.exec(pod)?.[1])?.slice(
+    0,
+    KEPT_LENGTH,
+  );
+  const cluster = metadata.get(KUBE_CA_KEY) ?? metadata.get(KUBE_CLUSTER_KEY);
+  return name === undefined || cluster === undefined ? name : `${cluster}/${name}`;
 }
 
 /**

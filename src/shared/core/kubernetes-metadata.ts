@@ -4,6 +4,9 @@ export const KUBE_POD_KEY = "kubernetes.pod";
 /** The metadata key for the cluster's name. Set on instances that a Kubernetes controller registered. */
 export const KUBE_CLUSTER_KEY = "kubernetes.cluster";
 
+/** The metadata key for a digest of the cluster's CA certificate. A pod's agent sets it, because it knows no cluster name. */
+export const KUBE_CA_KEY = "kubernetes.ca";
+
 /** The metadata key for the pod's Kubernetes condition. Unlike the instance's state, a drain does not hide it. */
 export const POD_CONDITION_KEY = "kubernetes.condition";
 

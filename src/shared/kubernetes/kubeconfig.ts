@@ -8,14 +8,13 @@ import type { Environment } from "../core/environment.ts";
 import { joinHostPort } from "../core/host-port.ts";
 import { MeshError } from "../core/mesh-error.ts";
 import { PROXY_PORTS, proxyFromEnvironment } from "../network/proxy-tunnel.ts";
+import { ACCOUNT_FOLDER } from "./core/account-folder.ts";
 import {
   type CredentialSource,
   type KubernetesAccess,
   pluginCredentials,
   readCredentialFile,
 } from "./credentials.ts";
-
-const ACCOUNT_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /** Unsupported user fields. Ignoring them would send requests as a different user than the kubeconfig specifies. */
 const UNSUPPORTED = ["auth-provider", "username", "as", "as-groups"];

@@ -1,6 +1,7 @@
+import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { withAgentLabels } from "../../../shared/core/agent-labels.ts";
-import { POD_CONDITION_KEY } from "../../../shared/core/kubernetes-metadata.ts";
+import { KUBE_CA_KEY, POD_CONDITION_KEY } from "../../../shared/core/kubernetes-metadata.ts";
 import { trafficLabels, trafficOf } from "../../../shared/core/kubernetes-traffic.ts";
 import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { PodPlacement } from "../../../shared/kubernetes/core/pod-readiness.ts";
@@ -23,16 +24,27 @@ function isMixed({ placement }: Facts): boolean {
   return placement !== undefined && trafficOf({ metadata: placement.labels }).isMixed === true;
 }
 
+/** Uses only the first certificate, because some clusters append others that they renew. */
+function digestOf(bundle: string): string | undefined {
+  const first = /-----BEGIN CERTIFICATE-----([^-]+)/.exec(bundle)?.[1];
+  return first && hash("sha256", Buffer.from(first, "base64")).slice(0, 16);
+}
+
 /** Adds what the agent learns about its pod to its configuration: the zone, and the labels that direct callers. */
 export class PodFacts {
   readonly #log: Log;
   readonly #reloads = new SerialQueue();
   readonly #assumed: Map<string, string>;
+  readonly #caDigest: string | undefined;
   #facts: Facts = {};
   #refresh: (() => void) | undefined;
 
-  /** @param isUninformed whether no replica can tell if the Service has pods without agents, so that callers must assume it */
-  constructor(isUninformed: boolean, log: Log) {
+  /**
+   * @param isUninformed whether no replica can tell if the Service has pods without agents, so that callers must assume it
+   * @param clusterCa the CA bundle of the pod's service account (PEM); empty if the pod mounts none
+   */
+  constructor(isUninformed: boolean, clusterCa: string, log: Log) {
+    this.#caDigest = digestOf(clusterCa);
     this.#assumed = trafficLabels({ isMixed: isUninformed });
     this.#log = log;
   }
@@ -53,6 +65,7 @@ export class PodFacts {
     const labels = {
       [POD_CONDITION_KEY]: condition,
       ...Object.fromEntries(placement?.labels ?? this.#assumed),
+      [KUBE_CA_KEY]: this.#caDigest,
     };
     const instances = config.instances.map((local) => {
       const metadata = withAgentLabels(local.instance.metadata, labels);

@@ -6,6 +6,7 @@ import type { ManagedIdentity } from "../../../identity/member/managed-identity.
 import { isUpstreamAddress, USUAL_DOMAIN } from "../../../routing/core/upstream.ts";
 import { joinHostPort } from "../../../shared/core/host-port.ts";
 import { startAdminPort } from "../../../shared/http/admin-listener.ts";
+import { ACCOUNT_FOLDER } from "../../../shared/kubernetes/core/account-folder.ts";
 import { AGENT_LABEL, withoutVerdict } from "../../../shared/kubernetes/core/pod-readiness.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { readOrEmpty } from "../../../shared/network/machine-names.ts";
@@ -52,7 +53,8 @@ export async function startPodAgent(
   const identity = joined?.identity;
   await openWorkloadDir(config, identity, log, cleanup);
   const steps = savedSteps(config.sidecar);
-  const facts = new PodFacts(identity === undefined, log);
+  const clusterCa = readOrEmpty(join(ACCOUNT_FOLDER, "ca.crt"));
+  const facts = new PodFacts(identity === undefined, clusterCa, log);
   const health = followPod(config, identity, facts, log, cleanup);
   // The port for the kubelet opens first and closes last, so that it can answer the hooks that wait for the drain.
   let proxy: MeshProxy | undefined;
@@ -69,7 +71,7 @@ export async function startPodAgent(
   const hold = new RolloutHold(clock, log);
   const mayReplaceOldPod = (): boolean =>
     proxy?.whyNotServing().length === 0 &&
-    !hold.isHeld(proxy.plane.table, config.instances[0]?.instance);
+    !hold.isHeld(proxy.plane.table, facts.addTo(config).instances[0]?.instance);
   const state = {
     isConnected,
     isReady: () => proxy?.whyNotReady().length === 0 && !mustRegisterFirst(),

@@ -1,0 +1,2 @@
+/** Where Kubernetes mounts the credentials of a pod's service account. */
+export const ACCOUNT_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
