@@ -59,7 +59,7 @@ async function aDeployment() {
 test("new pods get their share while they are unready, and only a version that passes becomes ready", async () => {
   const { old, startPod, reaches, sendRequests } = await aDeployment();
   const bad = await startPod(BAD);
-  await reaches(BAD, { state: "observing", servedPercent: 50 });
+  await reaches(BAD, { step: 0, isOver: false, servedPercent: 50 });
   expect(await bad.isReady()).toBe(false);
   sendRequests();
   await reaches(BAD, { state: "rolled-back", waitsFor: [] });
@@ -86,7 +86,7 @@ test("the last step ends when the old pods are gone, and further pods are ready 
 test("without a control plane, the old pod stays ready and the new one stays unready", async () => {
   const { mesh, old, startPod, reaches } = await aDeployment();
   const fresh = await startPod(GOOD);
-  await reaches(GOOD, { state: "observing" });
+  await reaches(GOOD, { step: 0, isOver: false });
   expect(await fresh.isReady()).toBe(false);
   await mesh.stop();
   expect([await fresh.isReady(), await old.isReady()]).toEqual([false, true]);
