@@ -43,5 +43,7 @@ export function reasonToCloseConnections(
 
 function isSameServer(a: Endpoint, b: Endpoint): boolean {
   if (a === b) return true;
-  return a.address.value === b.address.value && a.ports[0]?.port === b.ports[0]?.port;
+  if (a.address.value !== b.address.value) return false;
+  // The first port of a running container can change.
+  return a.registrationId === b.registrationId || a.ports[0]?.port === b.ports[0]?.port;
 }

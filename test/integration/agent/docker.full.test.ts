@@ -16,6 +16,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { connectTestApi, SILENT_LOG } from "../../support/identity/secure-cluster.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { runWeirCheck } from "../../support/programs/weir-check.ts";
 import { anInstance } from "../../support/registry/builders.ts";
@@ -152,6 +153,48 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     expect(ports.map(({ protocol }) => protocol)).toEqual(["http1", "http1"]);
     for (const traffic of ["http", "grpc", "tcp"] as const)
       expect(choosePort(ports, traffic, undefined)?.name).toBe("main");
+  });
+
+  test("gives callers that name no port the only found port, until a listed port opens", async () => {
+    const { cluster, engine, web, serve, lists, port, showProcess, registered } =
+      await aDockerHost();
+    const listen = `127.0.0.1:${await freePort()}`;
+    await anAgent(cluster.address, "", {
+      listen,
+      join: await cluster.token("service", ["default/web"]),
+    });
+    const visit = (): Promise<string> =>
+      postFrom({ ...web, address: "127.0.0.1" }, listen, { host: "orders.weir" });
+    const names = async (): Promise<string> =>
+      (await registered()).flatMap(({ ports }) => ports.map(({ name }) => name)).join();
+    const [actual, other] = [await freePort(), await freePort()];
+    const start = async (name: string, host: number, ageMs: number, open: number[]) => {
+      const container = engine.container(name, host, { service: "orders", port: `${port},auto` });
+      container.changes = { State: { StartedAt: new Date(Date.now() - ageMs).toISOString() } };
+      const setOpenPorts = showProcess(container);
+      setOpenPorts(open);
+      for (const at of open) await serve(container, at, (_, answer) => answer.end(`${name} ${at}`));
+      container.play("create", "start", "healthy");
+      await lists(`${name} healthy`);
+      return { container, setOpenPorts };
+    };
+    // The listed port of a young process may still open.
+    const young = await start("young", 3, 0, [actual]);
+    expect(await names()).toBe(`main,auto-tcp-${actual}`);
+    young.container.play("exit", "remove");
+
+    const old = await start("old", 4, 60_000, [actual]);
+    await answers(visit, `200 old ${actual}`);
+    old.container.play("exit", "remove");
+
+    const { container, setOpenPorts } = await start("next", 5, 0, [other, actual]);
+    expect(await names()).toBe(`auto-tcp-${actual},auto-tcp-${other}`);
+    await answers(visit, `200 next ${actual}`);
+    const [before] = await registered();
+    await serve(container, port, (_, response) => response.end("listed"));
+    setOpenPorts([other, actual, port]);
+    await answers(visit, "200 listed");
+    expect((await registered())[0]?.registrationId).toBe(before?.registrationId);
   });
 
   test("adds a port that one replica opens later, and keeps its registration and its requests", async () => {

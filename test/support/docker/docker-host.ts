@@ -97,7 +97,7 @@ export async function aDockerHost(
     showProcess(container: FakeContainer): (ports: readonly number[], onLoopback?: number) => void {
       // The ids exceed Linux's limit, so no signal can reach a real process.
       const Pid = 2 ** 23 + Number(container.address.split(".")[3]);
-      container.changes = { ...container.changes, State: { Pid } };
+      container.changes = { ...container.changes, State: { ...container.changes["State"], Pid } };
       proc.setProcess(Pid, container.id, container.address);
       const row = (address: string, at: number): string => `${address}:${at.toString(16)} 0:0 0A`;
       return (ports, onLoopback) =>

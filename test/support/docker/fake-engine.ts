@@ -124,9 +124,9 @@ export class FakeEngine {
       if (step === "remove") this.#containers.delete(id);
       else {
         Object.assign(inspection.Config, { Labels, StopTimeout: graceSeconds });
+        inspection.State.StartedAt = startedAt.toISOString();
         for (const [section, fields] of Object.entries(container.changes))
           Object.assign(inspection[section], fields);
-        inspection.State.StartedAt = startedAt.toISOString();
         this.#containers.set(id, { inspection, signals });
       }
       for (const recorded of events) {

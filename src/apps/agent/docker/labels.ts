@@ -21,7 +21,7 @@ import { quoteUntrusted } from "../../../shared/core/text.ts";
 import type { ProbeResult, Prober } from "../../../shared/probe/prober.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
 import { type Container, LABEL_PREFIX, SIGNAL } from "./core/container.ts";
-import { AUTO_PORTS } from "./core/open-ports.ts";
+import { AUTO_PORTS, type FoundPorts, portsToAnnounce } from "./core/open-ports.ts";
 import { PROJECT_LABEL } from "./core/projects.ts";
 import { type BridgeSubnet, NETWORK_NAME } from "./core/subnet.ts";
 
@@ -80,7 +80,6 @@ type LabelDefaults = Pick<ProxyConfig, "namespace" | "locality">;
 
 /**
  * Translates a container's labels and state into its service and instance.
- * @param foundPorts the ports that the container has opened besides the listed ones
  * @returns `undefined` for a container that does not ask to join
  * @throws MeshError INVALID_ARGUMENT that names the wrong label
  */
@@ -88,7 +87,7 @@ export function readMembership(
   container: Container,
   defaults: LabelDefaults & { readonly docker: Pick<BridgeSubnet, "containerRange"> },
   search: ServerSearch,
-  foundPorts: readonly number[] = [],
+  foundPorts: FoundPorts = { found: [] },
 ): Membership | undefined {
   const labels = ownLabels(container);
   if (Object.keys(labels).length === 0) return undefined;
@@ -125,7 +124,11 @@ export function readMembership(
   ].find((one) => one in labels);
   if (unused !== undefined)
     throw labelError(unused, `has no effect without a number in ${LABEL_PREFIX}port`);
-  const ports = listedPorts.concat(foundPorts.map(foundPort));
+  const ports = listedPorts.concat(foundPorts.found.map(foundPort));
+  const announced = portsToAnnounce(
+    listedPorts.map(({ port }) => port),
+    foundPorts,
+  );
   const forwarding = readSwitch(labels, "keep-forwarded-for") && {
     hiddenProxyNetwork: defaults.docker.containerRange,
   };
@@ -141,7 +144,7 @@ export function readMembership(
       ports.length === 0 || container.isOneOff
         ? undefined
         : {
-            ...readInstance(container, { service, ports }, fields, search, {
+            ...readInstance(container, { service, ports, announced }, fields, search, {
               namespace,
               locality: defaults.locality,
             }),
@@ -225,7 +228,7 @@ function readPorts(
 
 function readInstance(
   container: Container,
-  served: { service: string; ports: Port[] },
+  { announced, ...served }: { service: string; ports: Port[]; announced: readonly number[] },
   label: z.infer<typeof instanceLabelSchema>,
   search: ServerSearch,
   { namespace, locality }: LabelDefaults,
@@ -262,7 +265,7 @@ function readInstance(
   );
   const added = {
     [PROJECT_LABEL]: container.project,
-    [CONTAINER_PORTS_LABEL]: served.ports.map(({ port }) => port).join(),
+    [CONTAINER_PORTS_LABEL]: announced.join(),
   };
   const metadata = withAgentLabels(local.instance.metadata, added);
   for (const [name, value] of Object.entries(added))

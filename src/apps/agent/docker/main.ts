@@ -211,6 +211,7 @@ async function serveContainers(
   engine.useImageCache(images);
   const deps = {
     registrations,
+    substitutePorts: new BoundedMap<ServiceKey, number>(MAX_REMEMBERED_SERVICES),
     usualPorts: new BoundedMap<ServiceKey, number>(MAX_REMEMBERED_SERVICES),
     clock,
     log,

@@ -11,6 +11,7 @@ import { ContainerProber, type ContainerProberDependencies } from "./container-p
 import { type Registration, type StopOrder, withdrawContainer } from "./container-withdrawal.ts";
 import type { Container, SentSignal } from "./core/container.ts";
 import {
+  defaultPortWarnings,
   memberWarnings,
   missingLabelWarnings,
   portWarnings,
@@ -18,19 +19,17 @@ import {
 } from "./core/container-warnings.ts";
 import { isContainerAddress } from "./core/subnet.ts";
 import type { DockerEngine } from "./io/engine.ts";
-import type { HostProcesses } from "./io/host-processes.ts";
 import { type Membership, readMembership } from "./labels.ts";
-import { PortFinder } from "./port-finder.ts";
+import { PortFinder, type PortFinderDependencies } from "./port-finder.ts";
 import type { SavedRegistrations } from "./saved-registrations.ts";
 import type { ServiceProxies, ServiceProxy } from "./service-proxies.ts";
 import { StopSignal } from "./stop-signal.ts";
 
 const RETRY_MS = 2_000;
 
-export interface ContainerDependencies extends ContainerProberDependencies {
+export interface ContainerDependencies extends ContainerProberDependencies, PortFinderDependencies {
   readonly log: Log;
   readonly engine: DockerEngine;
-  readonly processes: HostProcesses;
   /** The host's own data plane, which looks up services. */
   readonly plane: DataPlane;
   readonly proxies: ServiceProxies;
@@ -138,7 +137,7 @@ export class ManagedContainer {
           { ...this.container, health: isAdmitted ? "healthy" : health },
           config,
           this.#prober,
-          this.ports.found,
+          this.ports,
         );
       else
         this.#labelProblem = `its address ${address} is reserved for services; choose one in ${config.docker.containerRange}`;
@@ -251,6 +250,7 @@ export class ManagedContainer {
         : [
             ...missingLabelWarnings(container),
             ...spoofingWarnings(container),
+            ...defaultPortWarnings(this.ports.rivals),
             ...portWarnings(
               container,
               membership?.local?.instance.ports ?? [],

@@ -1,7 +1,14 @@
 import { isDeepStrictEqual } from "node:util";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import type { Container } from "./core/container.ts";
-import { NO_OPEN_PORTS, type OpenPorts, portsToAdd } from "./core/open-ports.ts";
+import {
+  type FoundPorts,
+  NO_OPEN_PORTS,
+  type OpenPorts,
+  portsToAdd,
+  substitutesAmong,
+} from "./core/open-ports.ts";
 import type { HostProcesses } from "./io/host-processes.ts";
 import type { Membership } from "./labels.ts";
 
@@ -10,33 +17,46 @@ const READ_INTERVAL = { minMs: 250, maxMs: 10_000, shareOfAge: 0.1 };
 
 const MAX_WARNING_DELAY_MS = 600_000;
 
+/** How long a process gets to open a listed port, because a debugger or metrics port often opens long before it. */
+const LISTED_PORT_WAIT_MS = 30_000;
+
 interface WatchedContainer {
   readonly container: Container;
   readonly membership: Membership | undefined;
   readonly isServing: boolean;
 }
 
-interface Dependencies {
+export interface PortFinderDependencies {
   readonly clock: Clock;
   readonly processes: HostProcesses;
+  /** The port that has last replaced the listed ones of each service. A replacement that opens it does not wait. */
+  readonly substitutePorts: Map<ServiceKey, number>;
 }
 
 /** Follows the ports on which a container's current process listens. */
-export class PortFinder {
+export class PortFinder implements FoundPorts {
   open: OpenPorts = NO_OPEN_PORTS;
   /** The ports to register besides the listed ones, in the order in which they were found. */
   found: readonly number[] = [];
   /** The wall-clock time at which the last of them was found. */
   foundAtMs = 0;
+  substitute: number | undefined;
+  /** The found ports of which any one could replace the listed ones, if there are several. */
+  rivals: readonly number[] = [];
+  #hasOpenedListed = false;
   readonly #watched: WatchedContainer;
-  readonly #deps: Dependencies;
+  readonly #deps: PortFinderDependencies;
   readonly #onChange: () => Promise<void>;
   #startedAtMs: number | undefined;
   #readAtMs = Number.NEGATIVE_INFINITY;
   #reading: Promise<void> = Promise.resolve();
   #cancelRead: (() => void) | undefined;
 
-  constructor(watched: WatchedContainer, deps: Dependencies, onChange: () => Promise<void>) {
+  constructor(
+    watched: WatchedContainer,
+    deps: PortFinderDependencies,
+    onChange: () => Promise<void>,
+  ) {
     this.#watched = watched;
     this.#deps = deps;
     this.#onChange = onChange;
@@ -45,8 +65,9 @@ export class PortFinder {
   /** Call after each change of the container, before its labels are read. */
   forgetFormerProcess(): void {
     const { startedAtMs } = this.#watched.container;
-    if (startedAtMs !== this.#startedAtMs)
-      [this.#startedAtMs, this.open, this.found] = [startedAtMs, NO_OPEN_PORTS, []];
+    if (startedAtMs === this.#startedAtMs) return;
+    [this.#startedAtMs, this.open, this.found] = [startedAtMs, NO_OPEN_PORTS, []];
+    [this.substitute, this.rivals, this.#hasOpenedListed] = [undefined, [], false];
   }
 
   /** Starts or ends the periodic reads. Call after the labels have been read. */
@@ -98,9 +119,29 @@ export class PortFinder {
     if (!isServing || container.startedAtMs !== this.#startedAtMs) return;
     const registered = [...(membership?.listedPorts ?? []).map(({ port }) => port), ...this.found];
     const added = membership?.findsPorts ? portsToAdd(container, registered, open) : [];
-    if (added.length === 0 && isDeepStrictEqual(open, this.open)) return;
+    const state = (): unknown => [this.open, this.found, this.substitute, this.rivals];
+    const former = state();
     [this.open, this.found] = [open, [...this.found, ...added]];
     if (added.length > 0) this.foundAtMs = clock.wallMs();
-    await this.#onChange();
+    if (membership?.findsPorts) this.#reviewSubstitute(membership);
+    if (!isDeepStrictEqual(state(), former)) await this.#onChange();
+  }
+
+  #reviewSubstitute({ service, listedPorts }: Membership): void {
+    const { clock, substitutePorts } = this.#deps;
+    if (listedPorts.length === 0 || this.#hasOpenedListed) return;
+    if (listedPorts.some(({ port }) => this.open.tcp.includes(port))) {
+      [this.substitute, this.rivals, this.#hasOpenedListed] = [undefined, [], true];
+      substitutePorts.delete(service);
+      return;
+    }
+    const isOverdue = clock.wallMs() >= this.#watched.container.startedAtMs + LISTED_PORT_WAIT_MS;
+    const candidates = isOverdue ? substitutesAmong(this.found) : [];
+    this.rivals = candidates.length > 1 ? candidates : [];
+    this.substitute ??=
+      candidates.length === 1
+        ? candidates[0]
+        : this.found.find((port) => port === substitutePorts.get(service));
+    if (this.substitute !== undefined) substitutePorts.set(service, this.substitute);
   }
 }

@@ -66,6 +66,14 @@ export function portWarnings(
   return warnings;
 }
 
+/** @param rivals the open ports of a container that has opened none of its listed ports, if there are several */
+export function defaultPortWarnings(rivals: readonly number[]): string[] {
+  if (rivals.length === 0) return [];
+  return [
+    `it listens on ${rivals.join(", ")}, but on no listed port, so callers that name no port, such as the gateway, can fail; write their port first in ${LABEL_PREFIX}port`,
+  ];
+}
+
 interface MemberContext {
   readonly gateway: string;
   readonly isSecured: boolean;

@@ -37,3 +37,27 @@ export function portsToAdd(
     ...others.filter(isEphemeral).slice(0, Math.max(0, ephemeralRoom)),
   ].slice(0, MAX_PORTS - registered.length);
 }
+
+/** The ports that a container has opened besides the listed ones. */
+export interface FoundPorts {
+  /** In the order in which they were found. */
+  readonly found: readonly number[];
+  /** The found port that takes the place of the listed ones, none of which has opened. */
+  readonly substitute?: number | undefined;
+}
+
+/** Returns the found ports that can be meant by a caller that names none. */
+export function substitutesAmong(found: readonly number[]): readonly number[] {
+  const fixed = found.filter((port) => port < FIRST_EPHEMERAL_PORT);
+  return fixed.length > 0 ? fixed : found;
+}
+
+/** Returns the port numbers that callers learn, the default port first. */
+export function portsToAnnounce(
+  listed: readonly number[],
+  { found, substitute }: FoundPorts,
+): number[] {
+  return substitute === undefined
+    ? [...listed, ...found]
+    : [substitute, ...found.filter((port) => port !== substitute)];
+}
