@@ -123,8 +123,9 @@ export class DrainWaiter {
   }
 
   #replacement(query: DrainQuery, view: ServiceView, agents: readonly ServiceAgent[]): Replacement {
-    const { standIns } = this.#options;
-    const sinceVersion = this.#replacements.since(view, query.instanceId, agents);
+    const { standIns, conditions } = this.#options;
+    const readers = conditions.flatMap((one) => one.placesOf?.(view) ?? []);
+    const sinceVersion = this.#replacements.since(view, query.instanceId, agents, readers);
     if (sinceVersion !== undefined) return { state: "known", sinceVersion };
     return query.standIn ? standIns.replacementBy(query, query.standIn, agents) : NO_REPLACEMENT;
   }

@@ -2,11 +2,14 @@ import { beforeEach, describe, expect, test } from "vitest";
 import {
   aControlPlane,
   aRegisterInput,
+  emptyServerHost,
   TestAgent,
 } from "../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../test/support/registry/builders.ts";
 import type { ControlPlane } from "../apps/control-plane/start.ts";
+import { ReaderPlaces } from "../discovery/core/reader-places.ts";
+import { withMachineTag } from "../shared/core/machine-tag.ts";
 import { withMeshTlsMark } from "../shared/core/mesh-tls.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
 import type { ClusterTrust } from "../shared/core/trust.ts";
@@ -109,6 +112,60 @@ describe("the drain of a subset's last instance", () => {
     expect(await blockersAfterAck(agent, both)).toEqual([]);
     route("gateway", { service: "api" });
     expect(await blockersAfterAck(agent, both)).toEqual(LAST);
+  });
+});
+
+describe("a replacement with a loopback address that Weir chose", () => {
+  const machine = { machine: "aa", has: () => false };
+  const [here, elsewhere] = ["127.0.0.1:4000", "192.0.2.3:4000"];
+  const on = (tag: string) => ({ registrationId: withMachineTag("r", tag) as never });
+  const agentAt = (peer: string): TestAgent =>
+    new TestAgent(plane, "agent", true, [], "", {
+      place: new ReaderPlaces(machine).of(peer),
+    }).watch();
+  beforeEach(() => {
+    plane = aControlPlane(clock, { host: { ...emptyServerHost, machine } });
+    clock.advance(10);
+    register("b", on("aa"));
+  });
+
+  test.each([
+    [here, []],
+    [elsewhere, LAST],
+  ])("counts only for an agent on its machine (%s)", async (peer, blockers) => {
+    register("a", { address: { kind: "ip", value: "192.0.2.2" } });
+    const agent = agentAt(peer);
+    expect(await blockersAfterAck(agent)).toEqual(blockers);
+    register("c", { address: { kind: "ip", value: "192.0.2.4" } });
+    expect(await blockersAfterAck(agent)).toEqual([]);
+  });
+
+  test("replaces a loopback address of the same machine for every agent", async () => {
+    register("a", on("cc"));
+    const agent = agentAt(elsewhere);
+    await drain(0);
+    agent.ack();
+    agent.inFlight("a", on("cc").registrationId, 0);
+    expect(reasons((await drain(0)).answer)).toEqual(LAST);
+    register("c", on("cc"));
+    agent.ack();
+    expect((await drain(0)).answer?.outcome).toBe("safe");
+  });
+
+  test.each([
+    [here, "safe"],
+    [elsewhere, "deadline"],
+  ])("counts only for a DNS client on its machine (%s)", async (peer, outcome) => {
+    register("a", { address: { kind: "ip", value: "192.0.2.2" } });
+    await drain(0);
+    clock.advance(10);
+    plane.access.registry.reading(
+      { kind: "dns", caller: { name: "anonymous", peer } },
+      "default/orders",
+    )();
+    expect((await drain(0)).answer?.outcome).toBe(outcome);
+    clock.advance(10_000);
+    expect((await drain(0)).answer?.outcome).toBe("safe");
   });
 });
 

@@ -1,4 +1,5 @@
 import type { ServiceAgent } from "../discovery/core/drain-state/drain-barrier.ts";
+import type { ReaderPlace } from "../discovery/core/reader-places.ts";
 import type { EndpointFilter, ServiceView } from "../discovery/core/service-view.ts";
 import { withRegisteredWeight } from "../discovery/core/weighted-endpoint.ts";
 import type { Discovery } from "../discovery/discovery.ts";
@@ -7,6 +8,8 @@ import { isInSubset } from "../routing/core/label-subset.ts";
 import { type LastResortUse, lastResortUsesOf } from "../routing/core/last-resort.ts";
 import { type Backend, backendsAndFallbacks } from "../routing/core/split.ts";
 import type { Endpoint } from "../shared/core/endpoint.ts";
+import { isThisMachine } from "../shared/core/loopback.ts";
+import { machineOf } from "../shared/core/machine-tag.ts";
 import type { InstanceId, ServiceKey } from "../shared/core/names.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import { ForwardingRoutes } from "./forwarding-routes.ts";
@@ -27,6 +30,7 @@ interface Successor {
 interface Finding {
   readonly version: number;
   readonly isAllowed: EndpointFilter | undefined;
+  readonly places: ReadonlySet<ReaderPlace>;
   /** `undefined` if some requests have no successor. */
   readonly successors: readonly Successor[] | undefined;
 }
@@ -46,11 +50,19 @@ export class Replacements {
   /**
    * Returns the version since which agents know a replacement for an instance in every rule that may use it;
    * `undefined` if one rule has none. Only an instance that the rule selects is a replacement.
+   * @param readers the places of the callers that are not agents
    */
-  since(view: ServiceView, id: InstanceId, agents: readonly ServiceAgent[]): number | undefined {
+  since(
+    view: ServiceView,
+    id: InstanceId,
+    agents: readonly ServiceAgent[],
+    readers: readonly ReaderPlace[],
+  ): number | undefined {
     const own = view.get(id);
     if (own === undefined) return view.otherSince(id);
-    const { successors } = this.#findingOf(view, own);
+    const places = new Set(readers);
+    for (const { place } of agents) if (place !== undefined) places.add(place);
+    const { successors } = this.#findingOf(view, own, places);
     if (!successors?.every((one) => one.service === view.key || this.#isKnown(one, agents)))
       return undefined;
     const since = Math.max(...successors.map((one) => one.since));
@@ -58,26 +70,39 @@ export class Replacements {
     return since;
   }
 
-  #findingOf(view: ServiceView, own: Endpoint): Finding {
+  #findingOf(view: ServiceView, own: Endpoint, places: ReadonlySet<ReaderPlace>): Finding {
     const { version } = this.#options.discovery;
     const isAllowed = this.#options.allowedEndpoints(view);
     const known = this.#findings.get(own);
-    if (known?.version === version && known.isAllowed === isAllowed) return known;
+    const isCurrent = known?.version === version && known.isAllowed === isAllowed;
+    if (
+      isCurrent &&
+      known.places.size === places.size &&
+      [...places].every((one) => known.places.has(one))
+    )
+      return known;
+    const isReached = reachedInsteadOf(own, [...places]);
     // An endpoint that agents may not call has only callers to which the restriction does not apply.
     const fits: EndpointFilter = (one) =>
-      one.id !== own.id && (isAllowed?.(own) !== true || isAllowed(one));
-    const finding = { version, isAllowed, successors: this.#successorsOf(view, own, fits) };
+      one.id !== own.id && isReached(one) && (isAllowed?.(own) !== true || isAllowed(one));
+    const successors = this.#successorsOf(view, own, fits, isReached);
+    const finding = { version, isAllowed, places, successors };
     this.#findings.set(own, finding);
     return finding;
   }
 
-  #successorsOf(view: ServiceView, own: Endpoint, fits: EndpointFilter): Successor[] | undefined {
+  #successorsOf(
+    view: ServiceView,
+    own: Endpoint,
+    fits: EndpointFilter,
+    isReached: EndpointFilter,
+  ): Successor[] | undefined {
     // Callers that ignore Routes need an instance of the service itself.
     const all = [successorIn(view, fits)];
     for (const { subset, alternatives } of this.#usesOf(view)) {
       if (!isInSubset(own.metadata, subset)) continue;
       let found = successorIn(view, (one) => fits(one) && isInSubset(one.metadata, subset));
-      for (const other of alternatives) found ??= this.#successorAt(other);
+      for (const other of alternatives) found ??= this.#successorAt(other, isReached);
       all.push(found);
     }
     return all.every((one) => one !== undefined) ? all : undefined;
@@ -91,7 +116,7 @@ export class Replacements {
   }
 
   /** Another service counts only if each of its rules has one of its own instances, whichever rule a request matches. */
-  #successorAt({ service, subset }: Backend): Successor | undefined {
+  #successorAt({ service, subset }: Backend, isReached: EndpointFilter): Successor | undefined {
     const view = this.#options.discovery.find(service);
     if (view === undefined) return undefined;
     const isAllowed = this.#options.allowedEndpoints(view);
@@ -104,7 +129,9 @@ export class Replacements {
       if (backends.every(({ status }) => status !== undefined)) continue;
       const isSelected: EndpointFilter = ({ metadata }) =>
         backends.some((one) => one.service === service && isInSubset(metadata, one.subset));
-      const found = view.usableSince((one) => isSelected(one) && isAllowed?.(one) !== false);
+      const found = view.usableSince(
+        (one) => isSelected(one) && isReached(one) && isAllowed?.(one) !== false,
+      );
       if (found === undefined) return undefined;
       since = Math.max(since, found);
     }
@@ -134,6 +161,15 @@ export class Replacements {
       this.#republishing.delete(view);
     });
   }
+}
+
+/** Selects the endpoints that every caller of `own` reaches. A replica does not know on which other machine a caller runs. */
+function reachedInsteadOf(own: Endpoint, places: readonly ReaderPlace[]): EndpointFilter {
+  const machine = isThisMachine(own.address.value) ? machineOf(own.registrationId) : "";
+  const callers = places.filter((place) => place.name !== "here" || place.reaches(own));
+  return (one) =>
+    (machine !== "" && machineOf(one.registrationId) === machine) ||
+    callers.every((place) => place.reaches(one));
 }
 
 function successorIn(view: ServiceView, isWanted: EndpointFilter): Successor | undefined {

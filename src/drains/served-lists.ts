@@ -1,4 +1,5 @@
 import type { Blocker, ListProtocol } from "../discovery/core/drain-state/blocker.ts";
+import type { ReaderPlace } from "../discovery/core/reader-places.ts";
 import type { ServiceView } from "../discovery/core/service-view.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { Follower } from "../discovery/follower.ts";
@@ -47,6 +48,12 @@ export interface ServedListsOptions {
 
 type ByKind<Value> = Map<ReaderKind, Value>;
 
+/** The readers of one service at one place. */
+interface Presence {
+  openCount: number;
+  cachedUntilMs: number;
+}
+
 /** Records the lists that clients have received without confirming them, so that a drain counts those clients as callers. */
 export class ServedLists implements DrainCondition, Follower {
   readonly #options: ServedListsOptions;
@@ -57,6 +64,7 @@ export class ServedLists implements DrainCondition, Follower {
 
   /** The services that a Consul client with a mesh certificate has read. Its lists omit no instance for lack of an identity. */
   readonly #readWithIdentity = new WeakSet<ServiceView>();
+  readonly #places = new WeakMap<ServiceView, Map<ReaderPlace, Presence>>();
   readonly #firstAskedAtMs = new WeakMap<Endpoint, number>();
 
   constructor(options: ServedListsOptions) {
@@ -68,21 +76,40 @@ export class ServedLists implements DrainCondition, Follower {
    * Counts a reader as a user of every list from now on, until the returned function is called.
    * @param target the key of a service, or a namespace for all of its services
    */
-  reading(reader: ListReader, target: string): () => void {
+  reading(reader: ListReader, target: string, place: ReaderPlace): () => void {
     if (this.isPassive(reader)) return () => undefined;
     const { kind, caller } = reader;
     const isKnown = hasMeshCertificate(caller) && PROTOCOL_OF_READER[kind] === "Consul";
-    const view = isKnown ? this.#options.discovery.find(target as ServiceKey) : undefined;
-    if (view !== undefined) this.#readWithIdentity.add(view);
+    const view = this.#options.discovery.find(target as ServiceKey);
+    if (view !== undefined && isKnown) this.#readWithIdentity.add(view);
+    const presence = this.#presenceAt(view, place);
+    presence.openCount++;
     const open = this.#open.get(target) ?? new Map<ReaderKind, number>();
     this.#open.set(target, open.set(kind, (open.get(kind) ?? 0) + 1));
     return () => {
+      presence.openCount--;
+      const untilMs = this.#options.clock.nowMs() + this.#cacheMsOf(kind);
+      presence.cachedUntilMs = Math.max(presence.cachedUntilMs, untilMs);
       const count = (open.get(kind) ?? 0) - 1;
       if (count > 0) open.set(kind, count);
       else open.delete(kind);
       if (open.size === 0) this.#open.delete(target);
       this.#add(kind, target, this.#options.discovery.version);
     };
+  }
+
+  #presenceAt(view: ServiceView | undefined, place: ReaderPlace): Presence {
+    const places = (view && this.#places.get(view)) ?? new Map<ReaderPlace, Presence>();
+    const presence = places.get(place) ?? { openCount: 0, cachedUntilMs: 0 };
+    if (view !== undefined) this.#places.set(view, places.set(place, presence));
+    return presence;
+  }
+
+  placesOf(view: ServiceView): ReaderPlace[] {
+    const nowMs = this.#options.clock.nowMs();
+    return [...(this.#places.get(view) ?? [])]
+      .filter(([, { openCount, cachedUntilMs }]) => openCount > 0 || nowMs < cachedUntilMs)
+      .map(([place]) => place);
   }
 
   isPassive(reader: ListReader): boolean {

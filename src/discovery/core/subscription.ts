@@ -2,6 +2,7 @@ import type { RegistrationRef } from "../../shared/core/registration-key.ts";
 import { printableAscii, truncateText } from "../../shared/core/text.ts";
 import type { ServiceAgent } from "./drain-state/drain-barrier.ts";
 import { inFlightKey } from "./drain-state/in-flight-key.ts";
+import type { ReaderPlace } from "./reader-places.ts";
 import type { ServiceView } from "./service-view.ts";
 import type { InFlightReport, ResourceAck, UpdateNonce } from "./update.ts";
 
@@ -75,6 +76,10 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
 
   get agentId(): string {
     return this.watcher.agentId;
+  }
+
+  get place(): ReaderPlace | undefined {
+    return this.watcher.place;
   }
 
   get keepsOldEndpoints(): boolean {
@@ -209,6 +214,10 @@ export class WatcherState {
 
   can(_capability: string): boolean {
     return false;
+  }
+
+  get place(): ReaderPlace | undefined {
+    return undefined;
   }
 
   get mayReceive(): boolean {

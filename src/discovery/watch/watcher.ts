@@ -1,4 +1,5 @@
 import { agentRunKey } from "../core/drain-state/agent-run.ts";
+import type { ReaderPlace } from "../core/reader-places.ts";
 import type { ServiceView } from "../core/service-view.ts";
 import { Subscription, WatcherState } from "../core/subscription.ts";
 import type { WatchHello, WatchSink } from "../watch-service.ts";
@@ -25,6 +26,10 @@ export class Watcher extends WatcherState {
 
   override can(capability: string): boolean {
     return this.hello.capabilities?.includes(capability) === true;
+  }
+
+  override get place(): ReaderPlace | undefined {
+    return this.hello.place;
   }
 
   get dirtyCount(): number {

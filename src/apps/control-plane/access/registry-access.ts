@@ -64,7 +64,7 @@ export class RegistryAccess implements RegistryService {
     this.reading = (reader, target) => {
       const key = (target.includes("/") ? target : `${target}/*`) as ServiceKey;
       return guard.may(reader.caller, "watch", key)
-        ? servedLists.reading(reader, target)
+        ? servedLists.reading(reader, target, guard.places.of(reader.caller.peer))
         : () => undefined;
     };
     this.isPassive = (reader) => servedLists.isPassive(reader);

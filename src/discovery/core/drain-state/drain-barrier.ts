@@ -1,5 +1,6 @@
 import type { RegistrationId } from "../../../shared/core/names.ts";
 import type { RegistrationRef } from "../../../shared/core/registration-key.ts";
+import type { ReaderPlace } from "../reader-places.ts";
 import type { EarlierCallsState } from "./applied-versions.ts";
 import type { Blocker, BlockerCause } from "./blocker.ts";
 
@@ -13,6 +14,8 @@ const MAX_NOTES = 5;
 export interface ServiceAgent {
   /** Identifies the agent, and its run if it reports a run id: see `agentRunKey`. */
   readonly agentId: string;
+  /** Which loopback addresses the agent certainly reaches. Default: all. */
+  readonly place?: ReaderPlace | undefined;
   /** The endpoints version that the agent has applied; -1 before the first. */
   readonly ackedVersion: number;
   /** Whether the agent retains earlier endpoints despite acknowledging a newer version. */
