@@ -96,6 +96,26 @@ describe("the drain of a subset's last instance", () => {
     },
   );
 
+  test("waits for a replacement in a subset that another service's Route selects", async () => {
+    route("gateway", { service: "orders", subset });
+    const agent = new TestAgent(plane, "agent").watch();
+    expect(await blockersAfterAck(agent)).toEqual(LAST);
+    register("c", { metadata });
+    expect(await blockersAfterAck(agent)).toEqual([]);
+  });
+
+  test.each([spare, { service: "orders", subset: { tenant: "c" }, fallback: true }])(
+    "ends once the fallback %j of the other service's Route has an instance",
+    async (fallback) => {
+      route("gateway", { service: "orders", subset }, fallback);
+      const agent = new TestAgent(plane, "agent").watch().watch("spare");
+      expect(await blockersAfterAck(agent, both)).toEqual(LAST);
+      register("c", { service: fallback.service, metadata: new Map([["tenant", "c"]]) });
+      await blockersAfterAck(agent, both);
+      expect(await blockersAfterAck(agent, both)).toEqual([]);
+    },
+  );
+
   test("waits if the fallback's own Route selects none of its instances", async () => {
     route("orders", { subset }, spare);
     route("spare", { subset });

@@ -111,8 +111,10 @@ export class Replacements {
   #usesOf(view: ServiceView): LastResortUse[] {
     const { discovery } = this.#options;
     if (this.#routes?.version !== discovery.version) this.#routes = new ForwardingRoutes(discovery);
-    const { rules } = compiledRulesOf(view);
-    return rules ? lastResortUsesOf(rules, this.#routes.allowsFallbackServices(view.key)) : [];
+    const routes = this.#routes;
+    return [compiledRulesOf(view).rules, ...routes.to(view.key)].flatMap((rules) =>
+      rules ? lastResortUsesOf(rules, view.key, routes.allowsFallbackServices(rules.service)) : [],
+    );
   }
 
   /** Another service counts only if each of its rules has one of its own instances, whichever rule a request matches. */

@@ -4,7 +4,7 @@ import type { ServiceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
 import { failoverSubset } from "./failover-subset.ts";
 import type { LabelSubset } from "./label-subset.ts";
-import { lastResortOf } from "./last-resort.ts";
+import { forwardedLastResortOf, lastResortOf } from "./last-resort.ts";
 import type { ServiceRules } from "./service-rules.ts";
 import { type Backend, chooseBackend, fallbackGroups, type TrafficSplit } from "./split.ts";
 
@@ -104,7 +104,9 @@ export function replacementOf(
   if (ofRule?.isFallback)
     return find((one) => one === ofRule || facts.isLoading?.(one) === true) ?? ofRule;
   if (ofRule !== undefined) return ofRule;
-  const lastResort = find(hasInstances) ? undefined : lastResortOf(rules, split, first);
+  const lastResort = find(hasInstances)
+    ? undefined
+    : (lastResortOf(rules, split, first) ?? forwardedLastResortOf(rules, split, first));
   if (lastResort !== undefined) {
     if (canServe(lastResort)) return lastResort;
     open.push([lastResort]);

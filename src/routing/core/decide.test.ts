@@ -128,3 +128,42 @@ test("a chain that returns to its first service is judged by that service's inst
   expect(decide(routes, "/", ["v0", "spare"]).backend.service).toBe("default/v0");
   expect(decide(routes, "/", ["spare"]).backend.service).toBe("default/spare");
 });
+
+test.each([
+  ["redistribute", true],
+  ["fail", undefined],
+] as const)(
+  "under a rollout, a forwarded subset's draining instances serve with whenEmpty: %s (%s)",
+  (whenEmpty, keepsDraining) => {
+    const backends = [{ service: "orders", subset: { tenant: "a" } }];
+    const front = compileRules(
+      serviceKey("default", "front"),
+      { whenEmpty, rules: [{ backends }] },
+      undefined,
+      PARSERS,
+    );
+    const orders = compileRules(
+      serviceKey("default", "orders"),
+      {},
+      { to: { version: "v2" }, percent: 10 },
+      PARSERS,
+    );
+    const { backend } = decideRoute(
+      front,
+      { method: "POST", host: "shop.test", header: () => "" },
+      { path: "/", strippedPrefix: "" },
+      {
+        caller: () => "",
+        appliesFilters: () => true,
+        random: () => 0,
+        rulesOf: () => orders,
+        canServe: ({ subset }) => subset?.keepsDraining === true,
+        stickyKey: () => "",
+      },
+    );
+    expect([backend.subset?.labels.tenant, backend.subset?.keepsDraining]).toEqual([
+      "a",
+      keepsDraining,
+    ]);
+  },
+);

@@ -1,4 +1,5 @@
 /** Determines where a rule's requests may go when none of its backends and fallbacks has a healthy instance. */
+import type { ServiceKey } from "../../shared/core/names.ts";
 import { includesLabels, type LabelSubset, labelsText } from "./label-subset.ts";
 import type { Labels } from "./route-spec.ts";
 import type { ServiceRules } from "./service-rules.ts";
@@ -29,28 +30,57 @@ export function lastResortOf(
   return lastResort;
 }
 
+const forwarded = new WeakMap<Backend, Backend>();
+
+/** Like `lastResortOf`, for a subset of another service. Without a subset, the destination's own rules decide. */
+export function forwardedLastResortOf(
+  rules: ServiceRules,
+  split: TrafficSplit,
+  backend: Backend,
+): Backend | undefined {
+  const { service, subset, status } = backend;
+  if (split.failsWhenEmpty || service === rules.service || !subset || status !== undefined)
+    return undefined;
+  const lastResort = forwarded.get(backend) ?? {
+    ...backend,
+    subset: { ...subset, keepsDraining: true },
+  };
+  forwarded.set(backend, lastResort);
+  return lastResort;
+}
+
 /** A rule sends requests to a draining instance in `subset` until that subset or an alternative has a healthy instance. */
 export interface LastResortUse {
   readonly subset: LabelSubset;
-  /** The rule's backends and fallbacks in other services. */
+  /** The rule's backends and fallbacks outside the subset that may take its requests. */
   readonly alternatives: readonly Backend[];
 }
 
-/** @param allowsOthers whether another service may replace a backend */
-export function lastResortUsesOf(rules: ServiceRules, allowsOthers: boolean): LastResortUse[] {
+/**
+ * Lists the last resorts that a Route has in a service.
+ * @param allowsOthers whether a service other than the Route's own may replace a backend
+ */
+export function lastResortUsesOf(
+  rules: ServiceRules,
+  service: ServiceKey,
+  allowsOthers: boolean,
+): LastResortUse[] {
   const splits = new Set([rules.fallback, ...rules.rules].map(({ split }) => split));
+  const isOwnRoute = service === rules.service;
+  const resortOf = isOwnRoute ? lastResortOf : forwardedLastResortOf;
+  const mayReplace = (one: Backend): boolean =>
+    one.status === undefined && (one.service === rules.service ? !isOwnRoute : allowsOthers);
   return [...splits].flatMap((split) => {
-    const subsets = new Set(split.backends.map((one) => lastResortOf(rules, split, one)?.subset));
-    const alternatives = backendsAndFallbacks(split).filter(
-      ({ service, status }) => allowsOthers && service !== rules.service && status === undefined,
-    );
+    const inService = split.backends.filter((one) => one.service === service);
+    const subsets = new Set(inService.map((one) => resortOf(rules, split, one)?.subset));
+    const alternatives = backendsAndFallbacks(split).filter(mayReplace);
     return [...subsets].flatMap((subset) => (subset ? [{ subset, alternatives }] : []));
   });
 }
 
 /** Returns the subsets in which a draining instance may serve until the same subset has a replacement. */
 export function lastResortSubsetsOf(rules: ServiceRules): LabelSubset[] {
-  const uses = lastResortUsesOf(rules, false);
+  const uses = lastResortUsesOf(rules, rules.service, false);
   return [...new Map(uses.map(({ subset }) => [JSON.stringify(subset), subset])).values()];
 }
 

@@ -311,7 +311,12 @@ function narrowing(
     const known = compiled.get(subset);
     if (known !== undefined) return known;
     const route = { sticky, backends: [{ subset: subset.labels }] };
-    const rules = compileRules(service, route, rollout, readers, subset.labels);
+    const bounded = compileRules(service, route, rollout, readers, subset.labels);
+    // The last resort includes draining instances only if the other Route's choice does.
+    const rules = {
+      ...bounded,
+      whole: { ...bounded.whole, subset: subset.keepsDraining ? subset : bounded.whole.subset },
+    };
     compiled.set(subset, rules);
     return rules;
   };

@@ -162,31 +162,34 @@ describe.each(WAYS)("%s to %s instances", (client, protocol) => {
   });
 });
 
-test("a request stays in its rule's subset, whose last instance serves until its drain has a replacement", async () => {
-  const { mesh, instances, ask } = await aMeshFor("an HTTP/1.1 client", "http1");
-  await mesh.route({ rules: [{ backends: [v("v1")] }] });
-  const order = () => ask("/", { method: "POST", body: "one" });
-  const lease = { namespace: "default", service: "orders", instanceId: "v1", registrationId: "" };
-  const drain = (deadlineMs: number) => mesh.api.registry.drain({ lease, deadlineMs });
-  await waitUntil(async () =>
-    expect((await drain(0)).pending).toMatchObject([{ reason: "last-endpoint" }]),
-  );
-  expect((await order()).body).toBe("v1");
-  const successor = await mesh.instance("v1-b");
-  expect((await drain(30_000)).outcome).toBe("safe");
-  expect((await order()).body).toBe("v1-b");
-  instances.v1.kill();
-  successor.kill();
-  for (const instanceId of ["v1", "v1-b"])
-    await mesh.api.registry.deregister({ lease: { ...lease, instanceId } });
-  await waitUntil(async () =>
-    expect(await order()).toMatchObject({
-      status: 503,
-      body: expect.stringContaining("version=v1"),
-    }),
-  );
-  expect(mesh.seen.map(({ id }) => id)).toEqual(["v1", "v1-b"]);
-});
+test.each(["orders", "front"])(
+  "a request stays in the subset that the Route of %s selects, whose last instance serves until its drain has a replacement",
+  async (name) => {
+    const { mesh, instances, ask } = await aMeshFor("an HTTP/1.1 client", "http1");
+    await mesh.route({ rules: [{ backends: [{ service: "orders", ...v("v1") }] }] }, name);
+    const order = () => ask("/", { host: `${name}.weir`, method: "POST", body: "one" });
+    const lease = { namespace: "default", service: "orders", instanceId: "v1", registrationId: "" };
+    const drain = (deadlineMs: number) => mesh.api.registry.drain({ lease, deadlineMs });
+    await waitUntil(async () =>
+      expect((await drain(0)).pending).toMatchObject([{ reason: "last-endpoint" }]),
+    );
+    expect((await order()).body).toBe("v1");
+    const successor = await mesh.instance("v1-b");
+    expect((await drain(30_000)).outcome).toBe("safe");
+    expect((await order()).body).toBe("v1-b");
+    instances.v1.kill();
+    successor.kill();
+    for (const instanceId of ["v1", "v1-b"])
+      await mesh.api.registry.deregister({ lease: { ...lease, instanceId } });
+    await waitUntil(async () =>
+      expect(await order()).toMatchObject({
+        status: 503,
+        body: expect.stringContaining("version=v1"),
+      }),
+    );
+    expect(mesh.seen.map(({ id }) => id)).toEqual(["v1", "v1-b"]);
+  },
+);
 
 test("a service without instances can route its requests to other services, whose rules then apply [full]", async () => {
   const mesh = await aRoutedMesh();
