@@ -161,7 +161,7 @@ test.each([
         stickyKey: () => "",
       },
     );
-    expect([backend.subset?.labels.tenant, backend.subset?.keepsDraining]).toEqual([
+    expect([backend.subset?.labels["tenant"], backend.subset?.keepsDraining]).toEqual([
       "a",
       keepsDraining,
     ]);
