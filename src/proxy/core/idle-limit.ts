@@ -4,6 +4,9 @@
  */
 const INITIAL_LIMIT_MS = 500;
 
+/** A server also closes idle connections when it reloads, which must not end all reuse. */
+const MIN_LIMIT_MS = 20;
+
 /** The caller learns of a close only after a network delay, and after the work that its event loop has queued. */
 const MARGIN_MS = 2_000;
 
@@ -22,6 +25,11 @@ export class IdleLimit {
 
   allows(idleMs: number): boolean {
     return idleMs <= this.#limitMs;
+  }
+
+  /** Records that the server has closed an idle connection. */
+  closedAfter(idleMs: number): void {
+    this.#limitMs = Math.min(this.#limitMs, Math.max(MIN_LIMIT_MS, idleMs / 2));
   }
 
   /**

@@ -153,6 +153,27 @@ test.each([
   },
 );
 
+test("after a server has closed a connection that was idle for 100 ms, a POST stays well below that time", async () => {
+  const accepted: Socket[] = [];
+  const pool = await poolTo((socket) => accepted.push(socket));
+  const idle = fakeIdleTime(pool);
+  const first = await next(pool);
+  pool.release(first);
+  pool.release(await next(pool));
+  idle(100);
+  (await waitUntil("the server accepts", () => accepted[0])).end();
+  await waitUntil(() => expect(pool.isUnused).toBe(true));
+  const second = await next(pool);
+  for (const [idleMs, isReused] of [
+    [40, true],
+    [90, false],
+  ] as const) {
+    pool.release(second);
+    idle(idleMs);
+    expect((await next(pool, true)) === second).toBe(isReused);
+  }
+});
+
 test("a paused connection is resumed for the next request", async () => {
   const pool = await poolTo((socket) => socket.on("data", () => socket.write("!")));
   const connection = await next(pool);

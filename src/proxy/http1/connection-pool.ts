@@ -238,8 +238,10 @@ export class Http1Pool
     const index = this.#idle.indexOf(connection);
     if (index >= 0) this.#idle.splice(index, 1);
     // Some servers close the connection after every response without saying so. Reuse would fail the next request.
-    const { isEnded, answeredCount, idleSweeps } = connection;
+    const { isEnded, answeredCount, idleSweeps, idleSinceMs } = connection;
     if (isEnded && answeredCount === 1 && idleSweeps === 0) this.#distrustSweeps = DISTRUST_SWEEPS;
+    if (isEnded && index >= 0 && idleSinceMs !== undefined)
+      this.#idleLimit.closedAfter(performance.now() - idleSinceMs);
     if (!connection.isConnected) this.#connectFailed(connection, error);
     this.#connect();
   }

@@ -9,6 +9,7 @@ export class IdleAwareClient extends UndiciClient {
   readonly #limit: IdleLimit;
   #socket: Socket | undefined;
   #idleSinceMs = 0;
+  #isIdle = false;
   #watch: NodeJS.Timeout | undefined;
 
   /** @param options the options of the pool, whose `connect` is a function */
@@ -25,7 +26,10 @@ export class IdleAwareClient extends UndiciClient {
     });
     this.#limit = limit;
     this.on("drain", () => this.#becameIdle());
-    this.on("disconnect", () => clearInterval(this.#watch));
+    this.on("disconnect", () => {
+      if (this.#isIdle) limit.closedAfter(performance.now() - this.#idleSinceMs);
+      this.#endIdleTime();
+    });
   }
 
   /** The pool calls this method only while the connection carries no request. */
@@ -33,17 +37,23 @@ export class IdleAwareClient extends UndiciClient {
     options: Dispatcher.DispatchOptions,
     handler: Dispatcher.DispatchHandler,
   ): boolean {
-    clearInterval(this.#watch);
+    this.#endIdleTime();
     const isWrite = !IDEMPOTENT_METHODS.has(options.method);
     if (isWrite && !this.#limit.allows(performance.now() - this.#idleSinceMs))
       this.#socket?.destroy();
     return super.dispatch(options, handler);
   }
 
+  #endIdleTime(): void {
+    this.#isIdle = false;
+    clearInterval(this.#watch);
+  }
+
   #becameIdle(): void {
     this.#idleSinceMs = performance.now();
-    clearInterval(this.#watch);
-    if (!this.#limit.learns || this.#socket?.destroyed !== false) return;
+    this.#endIdleTime();
+    this.#isIdle = this.#socket?.destroyed === false;
+    if (!this.#limit.learns || !this.#isIdle) return;
     let seconds = 0;
     this.#watch = setInterval(() => this.#limit.survived(seconds++), 1_000).unref();
   }
