@@ -35,6 +35,12 @@ export interface AttemptListener {
   /** Whether a body that has outgrown the usual retry buffer is kept at this length. Default: it is not. */
   keepsLongBody?(bytes: number): boolean;
 
+  /**
+   * Whether a success is an error if the endpoint closes the connection before the end of the request's body. WSGI and CGI
+   * confirm a chunked body that they have read as empty. Default: such a response is relayed.
+   */
+  needsBodyRead?(): boolean;
+
   /** Called with the load report from the response, before `attemptEnded` and usually once. */
   reported(report: LoadReport): void;
 

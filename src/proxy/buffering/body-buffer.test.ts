@@ -46,7 +46,7 @@ test("a client goes on only when the disk has taken all that it has sent", async
 });
 
 test.each([
-  { bytesPerStep: [9_000, 9_000, 10], seconds: 15 },
+  { bytesPerStep: [9_000, 10, 0], seconds: 15 },
   { bytesPerStep: Array(12).fill(9_000), seconds: 60 },
 ])(
   "a body that stalls or goes on too long is streamed after $seconds s",

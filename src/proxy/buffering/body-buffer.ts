@@ -45,6 +45,8 @@ type Phase = "receiving" | "storing" | "sending" | "streaming" | "over";
 
 /** Takes a request body at the client's pace, and then hands it on at the instance's pace. */
 export class BodyBuffer {
+  /** Whether the sending began before the client had ended the body. */
+  isPartial = false;
   readonly #exchange: BufferedExchange;
   readonly #options: BodyBufferOptions;
   readonly #pace = new UploadRateMonitor();
@@ -152,7 +154,8 @@ export class BodyBuffer {
     if (this.#phase !== "storing") return;
     this.#phase = "sending";
     const length = this.#late.reduce((sum, part) => sum + part.length, this.#options.spool.length);
-    this.#exchange.beginSending(this.#hasEnded ? length : undefined);
+    this.isPartial = !this.#hasEnded;
+    this.#exchange.beginSending(this.isPartial ? undefined : length);
     this.resume();
     this.#options.received("sending");
   }
@@ -192,8 +195,9 @@ export class BodyBuffer {
 
   #watchStall(stallMs: number, leftMs: number): void {
     this.#cancelTimer = startPeerTimeout(this.#options.clock, stallMs, () => {
-      if (leftMs > stallMs && this.#pace.isMoving(stallMs))
-        this.#watchStall(stallMs, leftMs - stallMs);
+      // Without a limit on the total time, only a minimum rate keeps a client from holding its room forever.
+      const isMoving = this.#pace.isMoving(Number.isFinite(leftMs) ? 0 : stallMs);
+      if (leftMs > stallMs && isMoving) this.#watchStall(stallMs, leftMs - stallMs);
       else this.#stopReceiving();
     });
   }

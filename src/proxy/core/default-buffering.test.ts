@@ -17,6 +17,8 @@ test.each<[Record<string, string>, number | "until complete" | "not at all"]>([
   [{ "content-type": "application/grpc-web+json" }, 1_000],
   [{ "content-type": "application/json-seq" }, 1_000],
   [{ "content-type": "application/x-ndjson" }, 1_000],
+  [{ "content-type": "image/jpeg" }, 5_000],
+  [{ "content-type": "Audio/L16; rate=16000" }, 1_000],
   [{}, 1_000],
 ])("a gateway waits for a stalled body with the headers %j: %s", (headers, expected) => {
   const patience = patienceFor({ header: (name) => headers[name] ?? "" });

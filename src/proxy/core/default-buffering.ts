@@ -31,16 +31,16 @@ const WITHOUT_LENGTH = {
   other: { bytes: MAX_BYTES, stallMs: 1_000, totalMs: 1_000 },
 };
 
-/** The media types that an application reads as a whole: forms, JSON and XML, except in streaming protocols. */
-const DOCUMENT =
-  /^(?:application\/(?!connect\+|grpc|stream\+)(?:x-www-form-urlencoded|(?:[\w.-]+\+)?(?:json|xml))|multipart\/form-data|text\/xml)\s*(?:;|$)/i;
+/** The media types of streams, and bodies that name no particular type. All others are documents, which end. */
+const POSSIBLE_STREAM =
+  /^(?:$|audio\/|video\/|application\/(?:grpc|connect\+|stream\+|octet-stream|(?:x-)?ndjson|jsonl|json-seq|x-rtsp-tunnelled)|text\/event-stream|multipart\/x-mixed-replace)/i;
 
 /** @returns `undefined` for a body that is streamed from its start */
 export function patienceFor(request: { header(name: string): string }): Patience | undefined {
   // Buffering would drop the trailers.
   if (request.header("trailer") !== "") return undefined;
   const length = request.header("content-length");
-  const kind = DOCUMENT.test(request.header("content-type")) ? "document" : "other";
+  const kind = POSSIBLE_STREAM.test(request.header("content-type")) ? "other" : "document";
   if (length === "") return WITHOUT_LENGTH[kind];
   // With `Expect`, the instance may refuse the body before the client sends it.
   const streams = Number(length) > MAX_BYTES || request.header("expect") !== "";

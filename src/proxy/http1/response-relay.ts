@@ -14,6 +14,9 @@ const SPEAKS_HTTP2 = "it speaks HTTP/2; register this port with protocol: grpc, 
 const NO_UPGRADES =
   "it speaks only HTTP/2 on this port; an upgrade needs HTTP/1.1, or for a WebSocket an http2 port with RFC 8441";
 
+const UNREAD_BODY =
+  "it confirmed a chunked body without reading it; set bufferBody: true in the Route, so that every body has a length";
+
 /** An HTTP/2 server starts with a SETTINGS frame: a length below 64 KiB, type 4, stream 0. Source: RFC 9113, 3.4. */
 function beginsLikeHttp2(bytes: Buffer, at: number): boolean {
   return bytes.length >= at + 9 && bytes[at] === 0 && bytes.readUIntBE(at + 3, 6) === 4 * 2 ** 40;
@@ -183,15 +186,24 @@ export class ResponseRelay {
     return this.#body.kind === "length";
   }
 
-  #accepts({ fault, isNotSent, isBroken, refusedBy, status, lines }: ResponseHead): boolean {
+  #accepts(head: ResponseHead): boolean {
+    const { fault, isNotSent, isBroken, refusedBy, status, lines } = head;
     if (refusedBy !== "") this.listener?.refusedBy?.(refusedBy);
     if (fault !== "") this.#refuse(fault);
+    else if (this.isRequestOpen && this.#confirmsUnreadBody(head)) this.#refuse(UNREAD_BODY);
     else if (isNotSent) this.state = "not-sent";
     else if (isBroken) this.state = "lost";
     else if (status >= 400 && this.listener?.dropsResponse?.(status, headerOf(lines)))
       this.state = "dropped";
     else return true;
     return false;
+  }
+
+  /** A response of unknown length may belong to a stream in both directions. */
+  #confirmsUnreadBody({ status, keepsConnection, bodyKind }: ResponseHead): boolean {
+    const isFinal = !keepsConnection && (bodyKind === "length" || bodyKind === "none");
+    const isSuccess = status >= 200 && status < 300;
+    return isFinal && isSuccess && this.listener?.needsBodyRead?.() === true;
   }
 
   #awaitHead(input: Buffer, at: number): void {

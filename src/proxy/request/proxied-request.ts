@@ -185,6 +185,11 @@ export class ProxiedRequest implements AttemptListener {
     return this.#longBodyBytes > 0;
   }
 
+  needsBodyRead(): boolean {
+    const exchange = this.#exchange;
+    return exchange.buffer?.isPartial === true && exchange.header("content-length") === "";
+  }
+
   keepsWaiting(): boolean {
     return this.#selection !== undefined && staysInQueue(this.#situationOf(this.#selection));
   }

@@ -90,6 +90,7 @@ export class TranslatedAttempt implements StreamAttempt, Http1ExchangeClient {
       headReceived: () => listener.headReceived?.(),
       refusedBy: (cause) => listener.refusedBy?.(cause),
       dropsResponse: (status, header) => listener.dropsResponse?.(status, header) === true,
+      needsBodyRead: () => listener.needsBodyRead?.() === true,
       connectTimedOut: () => listener.connectTimedOut?.(),
       mustLeaveQueue: () => listener.mustLeaveQueue?.() === true,
       keepsWaiting: () => listener.keepsWaiting?.() !== false,

@@ -273,6 +273,19 @@ describe.each(["http1", "http2"] as const)("with an %s client", (name) => {
       await waitUntil(() => expect(events).toEqual(["begun", "aborted"]));
     });
 
+    test("a streamed body that a server confirms without reading it gets 502", async () => {
+      const rules = [{ backends: [{ service: "wsgi" }] }];
+      const { mesh, address } = await aSite({ bufferBody: undefined, rules });
+      const headers = { connection: "close", "content-length": 5 };
+      const server = await aServer((_, response) => response.writeHead(200, headers).end("got 0"));
+      await mesh.register("wsgi", server.port, {}, "wsgi");
+      const { body, status } = open(address);
+      body.write("the start of a long upload");
+      expect(await status).toBe(502);
+      body.destroy();
+      expect(await post(address, 29, JSON_TYPE)).toBe(200);
+    });
+
     test("a body for an HTTP/2 instance is not buffered", async () => {
       const { mesh, address } = await aSite({ bufferBody: undefined }, "http2");
       expect(await post(address, 29, JSON_TYPE)).toBe(200);
