@@ -197,6 +197,35 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     expect((await registered())[0]?.registrationId).toBe(before?.registrationId);
   });
 
+  test.each(["container", "machine"])(
+    "lets a container that declares no port serve only until its service has a %s with a listed port",
+    async (other) => {
+      const { cluster, engine, web, run, serve, call, lists, port, showProcess } =
+        await aDockerHost();
+      const metrics = await freePort();
+      const worker = engine.container("worker", 3, { service: "orders" });
+      worker.changes = { Config: { ExposedPorts: {} } };
+      showProcess(worker)([metrics]);
+      await serve(worker, metrics, (_, response) => response.end("metrics"));
+      worker.play("create", "start", "healthy");
+      await answers(() => call(web, "orders.weir", metrics), "200 metrics");
+      if (other === "container") await run(other, 4);
+      else
+        await cluster.api().registry.register({
+          instance: anInstance({
+            id: other,
+            service: "orders",
+            address: { kind: "ip", value: `${engine.prefix}.0.9` },
+            ports: [{ name: "main", port, protocol: "http1" }],
+            leaseMs: 300_000,
+          }),
+          defaults: undefined,
+          leaseToken: new Uint8Array(),
+        });
+      await lists(`${other} healthy`);
+    },
+  );
+
   test("adds a port that one replica opens later, and keeps its registration and its requests", async () => {
     const { cluster, engine, web, run, serve, call, lists, port, showProcess } =
       await aDockerHost();

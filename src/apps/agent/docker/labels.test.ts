@@ -22,6 +22,7 @@ test("labels select the ports and the instance's fields", () => {
     local: undefined,
     listedPorts: [],
     findsPorts: false,
+    mayOnlyCall: false,
     probedPorts: [],
   });
   expect(read({})?.local?.instance.ports).toEqual([{ name: "main", port: 80, protocol: "http1" }]);

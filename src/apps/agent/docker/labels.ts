@@ -69,6 +69,8 @@ export interface Membership {
   readonly listedPorts: readonly Port[];
   /** Whether the other ports on which the container listens are registered too. */
   readonly findsPorts: boolean;
+  /** Whether neither a label nor the image says that the container serves. */
+  readonly mayOnlyCall: boolean;
   /** The ports of which any one can pass the probe, in the order of the instance; none if a label sets the probe. */
   readonly probedPorts: readonly number[];
 }
@@ -139,6 +141,7 @@ export function readMembership(
     isShared: readSwitch(labels, "shared"),
     listedPorts,
     findsPorts,
+    mayOnlyCall: !("port" in labels) && listedPorts.length === 0,
     probedPorts: fields.probe === undefined ? ports.map(({ port }) => port) : [],
     local:
       ports.length === 0 || container.isOneOff

@@ -31,6 +31,7 @@ import { withOwnNames } from "../runtime/own-names.ts";
 import { isDefaultSetting } from "../runtime/settings.ts";
 import { openBridge } from "./bridge.ts";
 import { BridgeGateway, type BridgeOptions } from "./bridge-gateway.ts";
+import { withholdCallingContainers } from "./calling-containers.ts";
 import type { DockerConfig } from "./config.ts";
 import { Containers } from "./containers.ts";
 import { EngineFollower } from "./engine-follower.ts";
@@ -224,6 +225,7 @@ async function serveContainers(
     isSecured: joined !== undefined,
   };
   const containers = new Containers(deps);
+  cleanup.defer(withholdCallingContainers(containers, deps));
   cleanup.defer(admitStartingContainers(containers, deps));
   const follower = new EngineFollower({
     ...deps,

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from "node:util";
-import type { DataPlane } from "../../../proxy/data-plane.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import type { OpenRequest } from "../../../proxy/request/inbound-path.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
@@ -16,6 +15,7 @@ import {
   missingLabelWarnings,
   portWarnings,
   spoofingWarnings,
+  withheldPortWarnings,
 } from "./core/container-warnings.ts";
 import { isContainerAddress } from "./core/subnet.ts";
 import type { DockerEngine } from "./io/engine.ts";
@@ -30,8 +30,6 @@ const RETRY_MS = 2_000;
 export interface ContainerDependencies extends ContainerProberDependencies, PortFinderDependencies {
   readonly log: Log;
   readonly engine: DockerEngine;
-  /** The host's own data plane, which looks up services. */
-  readonly plane: DataPlane;
   readonly proxies: ServiceProxies;
   readonly registrations: SavedRegistrations;
   readonly isSecured: boolean;
@@ -251,6 +249,7 @@ export class ManagedContainer {
             ...missingLabelWarnings(container),
             ...spoofingWarnings(container),
             ...defaultPortWarnings(this.ports.rivals),
+            ...(this.ports.isWithheld ? withheldPortWarnings(this.ports.open) : []),
             ...portWarnings(
               container,
               membership?.local?.instance.ports ?? [],

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import type { DataPlane } from "../../../proxy/data-plane.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import type { Container } from "./core/container.ts";
@@ -20,6 +21,9 @@ const MAX_WARNING_DELAY_MS = 600_000;
 /** How long a process gets to open a listed port, because a debugger or metrics port often opens long before it. */
 const LISTED_PORT_WAIT_MS = 30_000;
 
+/** A replica that has just started says nothing about a service without instances, so silence counts as an answer. */
+export const FIRST_UPDATE_MS = 1_000;
+
 interface WatchedContainer {
   readonly container: Container;
   readonly membership: Membership | undefined;
@@ -29,6 +33,8 @@ interface WatchedContainer {
 export interface PortFinderDependencies {
   readonly clock: Clock;
   readonly processes: HostProcesses;
+  /** The host's own data plane, which looks up services. */
+  readonly plane: DataPlane;
   /** The port that has last replaced the listed ones of each service. A replacement that opens it does not wait. */
   readonly substitutePorts: Map<ServiceKey, number>;
 }
@@ -43,7 +49,10 @@ export class PortFinder implements FoundPorts {
   substitute: number | undefined;
   /** The found ports of which any one could replace the listed ones, if there are several. */
   rivals: readonly number[] = [];
+  /** Whether the container only makes calls, whichever ports it opens. */
+  isWithheld = false;
   #hasOpenedListed = false;
+  readonly #createdAtMs: number;
   readonly #watched: WatchedContainer;
   readonly #deps: PortFinderDependencies;
   readonly #onChange: () => Promise<void>;
@@ -60,6 +69,7 @@ export class PortFinder implements FoundPorts {
     this.#watched = watched;
     this.#deps = deps;
     this.#onChange = onChange;
+    this.#createdAtMs = deps.clock.nowMs();
   }
 
   /** Call after each change of the container, before its labels are read. */
@@ -93,6 +103,21 @@ export class PortFinder implements FoundPorts {
     return this.#reading;
   }
 
+  /** Gives up the found ports for good, because the service's other instances are absent during each deploy. */
+  withhold(): void {
+    [this.isWithheld, this.found] = [true, []];
+    void this.#onChange();
+  }
+
+  #mayAddPorts({ findsPorts, mayOnlyCall, service }: Membership): boolean {
+    const { clock, plane } = this.#deps;
+    const awaitsOtherInstances =
+      mayOnlyCall &&
+      plane.table.entry(service)?.origin === "waiting" &&
+      clock.nowMs() < this.#createdAtMs + FIRST_UPDATE_MS;
+    return findsPorts && !this.isWithheld && !awaitsOtherInstances;
+  }
+
   #schedule(): void {
     const { clock } = this.#deps;
     const { container, membership } = this.#watched;
@@ -118,7 +143,8 @@ export class PortFinder implements FoundPorts {
     const { membership, isServing } = this.#watched;
     if (!isServing || container.startedAtMs !== this.#startedAtMs) return;
     const registered = [...(membership?.listedPorts ?? []).map(({ port }) => port), ...this.found];
-    const added = membership?.findsPorts ? portsToAdd(container, registered, open) : [];
+    const added =
+      membership && this.#mayAddPorts(membership) ? portsToAdd(container, registered, open) : [];
     const state = (): unknown => [this.open, this.found, this.substitute, this.rivals];
     const former = state();
     [this.open, this.found] = [open, [...this.found, ...added]];

@@ -2,9 +2,7 @@ import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts"
 import type { Containers } from "./containers.ts";
 import { excludedProjects, PROJECT_LABEL } from "./core/projects.ts";
 import type { ContainerDependencies, ManagedContainer } from "./managed-container.ts";
-
-/** A replica that has just started says nothing about a service without instances, so silence counts as an answer. */
-const FIRST_UPDATE_MS = 1_000;
+import { FIRST_UPDATE_MS } from "./port-finder.ts";
 
 /**
  * Lets a container serve before its first Docker health check if its service has no other instance. By default, Docker

@@ -74,6 +74,15 @@ export function defaultPortWarnings(rivals: readonly number[]): string[] {
   ];
 }
 
+/** Applies to a container that declares no port, while other instances of its service do. */
+export function withheldPortWarnings({ tcp }: OpenPorts): string[] {
+  const ports = tcp.filter((port) => port < FIRST_EPHEMERAL_PORT).join(", ");
+  if (ports === "") return [];
+  return [
+    `it listens on ${ports}, but gets no requests, because only other instances of its service declare ports; set ${LABEL_PREFIX}port to its ports, or to none`,
+  ];
+}
+
 interface MemberContext {
   readonly gateway: string;
   readonly isSecured: boolean;
