@@ -293,6 +293,64 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     for (let i = 0; i < 10; i++) expect(await call(web, "orders.weir", 80)).toBe("200 machine");
   });
 
+  test.each([
+    { protocol: "tcp", remote: {}, reached: ["200 here"] },
+    { protocol: "tcp", remote: { "weir-docker-host": "0123456789ab" }, reached: ["200 here"] },
+    {
+      protocol: "tcp",
+      remote: { "weir-docker-host": "shared" },
+      reached: ["200 here", "200 there"],
+    },
+    {
+      protocol: "http1",
+      remote: { "weir-docker-host": "0123456789ab" },
+      reached: ["200 here", "200 there"],
+    },
+  ] as const)(
+    "a project's $protocol calls reach $reached if its namesake on another host has the labels $remote",
+    async ({ protocol, remote, reached }) => {
+      const { cluster, engine, web, run, serve, call, lists, port } = await aDockerHost(
+        undefined,
+        {},
+        { mode: "permissive" },
+      );
+      const there = engine.container("there", 9, {});
+      await serve(there, port, (_, response) => response.end("there"));
+      await cluster.api().registry.register({
+        instance: anInstance({
+          id: "there",
+          service: "orders",
+          address: { kind: "ip", value: there.address },
+          ports: [{ name: "main", port, protocol }],
+          metadata: new Map<string, string>(Object.entries({ "weir-project": "app", ...remote })),
+          leaseMs: 300_000,
+        }),
+        defaults: undefined,
+        leaseToken: new Uint8Array(),
+      });
+      const here = await run("here", 3, {
+        labels: { protocol, ...inProject("app", "orders") },
+        listener: (_, response) => response.end("here"),
+      });
+      const caller = engine.container("caller", 4, { service: "web", ...inProject("app", "web") });
+      caller.play("create", "start");
+      await lists("here healthy", "there healthy");
+      const reaches = (from: FakeContainer, expected: readonly string[]): Promise<void> =>
+        waitUntil(async () => {
+          const seen = new Set<string>();
+          for (let i = 0; i < 20; i++) seen.add(await call(from, "orders.default.weir"));
+          expect([...seen].sort()).toEqual(expected);
+        });
+      await reaches(web, ["200 here", "200 there"]);
+      await reaches(caller, reached);
+      if (reached.length > 1) return;
+      here.play("exit", "remove");
+      await lists("there healthy");
+      await answers(() => call(web), "200 there");
+      await expect(call(caller, "orders.default.weir")).rejects.toThrow(/ECONNRE|EPIPE|hang up/);
+    },
+  );
+
   test("has a guard that leaves a stop to it, and sends the signal when the agent is down", async () => {
     const { agent, engine, web, run, call, lists } = await aDockerHost();
     const stopGuard = runStopGuard({

@@ -3,6 +3,7 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import type { Container } from "./core/container.ts";
 import { mayBeReplaced, servicesBetween } from "./core/deploy-group.ts";
+import { isBeyondReach } from "./core/own-host.ts";
 import { type KnownContainer, separateProjects } from "./core/projects.ts";
 import { DeployPause } from "./deploy-pause.ts";
 import type { ContainerDependencies, ManagedContainer } from "./managed-container.ts";
@@ -191,7 +192,8 @@ export class ComposeDeploys {
   }
 
   /** Whether local callers can use an instance outside the project, such as one on another host. */
-  #hasOtherInstance({ membership, container }: ManagedContainer): boolean {
+  #hasOtherInstance(member: ManagedContainer): boolean {
+    const { membership, container } = member;
     const { proxies } = this.#deps;
     const all = [...this.#containers.values()];
     const separate = membership ? separateProjects(membership.service, all) : [];
@@ -202,7 +204,12 @@ export class ComposeDeploys {
       .flatMap(({ config }) => proxies.calledBy(config.program))
       .filter(({ key }) => key === membership?.service)
       .flatMap(({ candidates }) => candidates)
-      .some((load) => isUsable(load) && !own.includes(load.endpoint.id));
+      .some(
+        (load) =>
+          isUsable(load) &&
+          !own.includes(load.endpoint.id) &&
+          !isBeyondReach(load.endpoint.metadata, member, all),
+      );
   }
 
   /** Whether Compose may be stopping the whole service as the first step of a deploy, before it creates any replacement. */

@@ -6,6 +6,7 @@ import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { CalledAddress } from "./container-addresses.ts";
 import type { Containers } from "./containers.ts";
+import { otherHostsOf, staysOnHost } from "./core/own-host.ts";
 import {
   excludedProjects,
   findAddressee,
@@ -36,7 +37,9 @@ export function meshHostOf({ service: key, port }: CallTarget): string {
 /** Hands each connection to the proxy of the calling container's service, which gives the call its identity. */
 export class ContainerCalls {
   readonly #deps: Dependencies;
-  #subsets = new WeakMap<KnownContainer, Map<ServiceKey, LabelSubset | undefined>>();
+  #subsets = new WeakMap<KnownContainer, Map<string, LabelSubset | undefined>>();
+  /** The calls of each container that stay on this host. They still do while the called container is removed. */
+  readonly #confined = new WeakMap<KnownContainer, Set<string>>();
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -73,7 +76,7 @@ export class ContainerCalls {
     const proxy = await this.#deps.proxies.open(caller.membership.service).catch(errorMessage);
     if (typeof proxy === "string") return refuse(proxy);
     const subsetOf = (service: ServiceKey): LabelSubset | undefined =>
-      this.#subsetOf(caller, service);
+      this.#subsetOf(caller, service, service === target.service ? target.port : undefined);
     proxy.serve(socket, meshHostOf(target), refused, () => ({
       instance: target.instance?.(),
       subsetOf,
@@ -98,15 +101,27 @@ export class ContainerCalls {
   }
 
   /** The result is cached, because each subset object has its own balancer. */
-  #subsetOf(caller: KnownContainer, service: ServiceKey): LabelSubset | undefined {
-    const subsets = this.#subsets.get(caller) ?? new Map<ServiceKey, LabelSubset | undefined>();
-    if (!subsets.has(service)) {
-      const without = excludedProjects(caller, service, this.#deps.containers.known).map(
-        (project) => ({ [PROJECT_LABEL]: project }),
-      );
-      const subset = without.length > 0 ? { labels: {}, without, keepsDraining: true } : undefined;
-      this.#subsets.set(caller, subsets.set(service, subset));
+  #subsetOf(
+    caller: KnownContainer,
+    service: ServiceKey,
+    port: number | undefined,
+  ): LabelSubset | undefined {
+    const subsets = this.#subsets.get(caller) ?? new Map<string, LabelSubset | undefined>();
+    const call = `${service}:${port}`;
+    if (!subsets.has(call)) {
+      const { known } = this.#deps.containers;
+      const without = excludedProjects(caller, service, known).map((project) => ({
+        [PROJECT_LABEL]: project,
+      }));
+      const confined = this.#confined.get(caller) ?? new Set<string>();
+      const isConfined = staysOnHost(caller, service, port, known) ?? confined.has(call);
+      if (isConfined) this.#confined.set(caller, confined.add(call));
+      else confined.delete(call);
+      const except = isConfined ? [otherHostsOf(caller.container)] : undefined;
+      const isLimited = isConfined || without.length > 0;
+      const subset = isLimited ? { labels: {}, without, except, keepsDraining: true } : undefined;
+      this.#subsets.set(caller, subsets.set(call, subset));
     }
-    return subsets.get(service);
+    return subsets.get(call);
   }
 }

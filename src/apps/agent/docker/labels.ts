@@ -22,6 +22,7 @@ import type { ProbeResult, Prober } from "../../../shared/probe/prober.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
 import { type Container, LABEL_PREFIX, SIGNAL } from "./core/container.ts";
 import { AUTO_PORTS, type FoundPorts, portsToAnnounce } from "./core/open-ports.ts";
+import { HOST_LABEL, hostLabelOf } from "./core/own-host.ts";
 import { PROJECT_LABEL } from "./core/projects.ts";
 import { type BridgeSubnet, NETWORK_NAME } from "./core/subnet.ts";
 
@@ -136,9 +137,11 @@ export function readMembership(
   };
   checkStopSignal(labels["stop-signal"], container);
   const fields = parseInstanceLabel(instance);
+  const isShared = readSwitch(labels, "shared");
+  const host = hostLabelOf(container, isShared);
   return {
     service: serviceKey(namespace, service),
-    isShared: readSwitch(labels, "shared"),
+    isShared,
     listedPorts,
     findsPorts,
     mayOnlyCall: !("port" in labels) && listedPorts.length === 0,
@@ -147,7 +150,7 @@ export function readMembership(
       ports.length === 0 || container.isOneOff
         ? undefined
         : {
-            ...readInstance(container, { service, ports, announced }, fields, search, {
+            ...readInstance(container, { service, ports, announced, host }, fields, search, {
               namespace,
               locality: defaults.locality,
             }),
@@ -231,7 +234,11 @@ function readPorts(
 
 function readInstance(
   container: Container,
-  { announced, ...served }: { service: string; ports: Port[]; announced: readonly number[] },
+  {
+    announced,
+    host,
+    ...served
+  }: { service: string; ports: Port[]; announced: readonly number[]; host: string | undefined },
   label: z.infer<typeof instanceLabelSchema>,
   search: ServerSearch,
   { namespace, locality }: LabelDefaults,
@@ -268,6 +275,7 @@ function readInstance(
   );
   const added = {
     [PROJECT_LABEL]: container.project,
+    [HOST_LABEL]: host,
     [CONTAINER_PORTS_LABEL]: announced.join(),
   };
   const metadata = withAgentLabels(local.instance.metadata, added);

@@ -1,5 +1,6 @@
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { Containers } from "./containers.ts";
+import { isBeyondReach } from "./core/own-host.ts";
 import { excludedProjects, PROJECT_LABEL } from "./core/projects.ts";
 import type { ContainerDependencies, ManagedContainer } from "./managed-container.ts";
 import { FIRST_UPDATE_MS } from "./port-finder.ts";
@@ -36,6 +37,7 @@ export function admitStartingContainers(
           state === "healthy" &&
           weight > 0 &&
           !unproven.includes(id) &&
+          !isBeyondReach(metadata, starting, containers.known) &&
           !excluded.includes(metadata.get(PROJECT_LABEL) ?? ""),
       );
   };

@@ -25,6 +25,8 @@ export interface Container {
   /** Docker's view of the container. A running container without a health check is `healthy`. */
   readonly health: "starting" | "healthy" | "unhealthy" | "paused";
   readonly isOnBridge: boolean;
+  /** The short id of the bridge's network, which Docker chooses at random on each host. Empty before the first start. */
+  readonly bridgeId: string;
   readonly otherNetworks: readonly ContainerNetwork[];
   /** Whether the container runs in the network namespace of another container that is on the bridge. */
   readonly sharesBridgeAddress: boolean;

@@ -14,6 +14,7 @@ export interface KnownContainer {
         readonly service: ServiceKey;
         readonly isShared: boolean;
         readonly findsPorts?: boolean;
+        readonly mayOnlyCall?: boolean;
         readonly local: { readonly instance: Pick<Instance, "id" | "ports"> } | undefined;
       }
     | undefined;

@@ -225,6 +225,7 @@ export function toContainer(
     startedAtMs: Date.parse(State.StartedAt),
     health: toHealth(State.Status, State.Health?.Status),
     isOnBridge: endpoint !== undefined,
+    bridgeId: shortNetworkId(endpoint?.NetworkID),
     otherNetworks: Object.entries(NetworkSettings.Networks ?? {})
       .filter(([network]) => network !== NETWORK_NAME)
       .map(([network, other]) => ({
@@ -317,4 +318,8 @@ function signalNumber(text: string | null | undefined): number | undefined {
   };
   const number = Number(name) || (known[`SIG${name}`] ?? Number.NaN) + Number(offset);
   return number >= 1 && number <= 64 ? number : undefined;
+}
+
+function shortNetworkId(id: string | null | undefined): string {
+  return id?.slice(0, 12) ?? "";
 }
