@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { EndpointState } from "../../shared/core/endpoint.ts";
-import { deploymentOf, lastStepPercent, ReadinessHold } from "./rolling-update.ts";
+import { deploymentOf, podSharePercent, ReadinessHold } from "./rolling-update.ts";
 
 const HASHES = { v1: "5d4f9c7b66", v2: "7c9d8f644", v3: "69b7d5c8f4" };
 
@@ -89,17 +89,15 @@ test("the pods of a Deployment are recognised by their names, even if Kubernetes
 });
 
 test.each([
-  [1, 3, "orders", 50],
+  [1, 3, "orders", 25],
+  [1, 199, "orders", 0.5],
   [3, 1, "orders", 75],
-  [3, 0, "orders", 100],
-  [1, 3, "orders-blue", 100],
-])(
-  "%i new pods beside %i old pods of %s get %i %% in the last step",
-  (fresh, old, name, percent) => {
-    const members = [
-      ...Array.from({ length: fresh }, () => aPod("v2")),
-      ...Array.from({ length: old }, () => aPod("v1", "healthy", name)),
-    ];
-    expect(lastStepPercent(RUNNING, members)).toBe(percent);
-  },
-);
+  [3, 0, "orders", undefined],
+  [1, 3, "orders-blue", undefined],
+])("%i new pods beside %i old pods of %s have the share %s", (fresh, old, name, percent) => {
+  const members = [
+    ...Array.from({ length: fresh }, () => aPod("v2")),
+    ...Array.from({ length: old }, () => aPod("v1", "healthy", name)),
+  ];
+  expect(podSharePercent(RUNNING, members)).toBe(percent);
+});

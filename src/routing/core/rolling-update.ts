@@ -52,17 +52,21 @@ export function deploymentOf(metadata: Metadata): string | undefined {
 }
 
 /**
- * Returns the new version's share at the last step. It follows the number of pods while Kubernetes replaces them,
- * because the first few new pods could not carry all requests.
+ * Returns the share of requests that gives a new pod the load of an old one, in percent.
+ * @returns `undefined` unless a Deployment of the new version still has healthy pods of the old version
  */
-export function lastStepPercent(rollout: SteppedRollout, members: readonly Member[]): number {
-  const [fresh = [], old = []] = (["fresh", "old"] as const).map((role) =>
-    members.filter((one) => isHealthy(one) && roleOf(rollout, one.metadata) === role),
-  );
+export function podSharePercent(
+  rollout: RolloutVersions,
+  members: readonly Member[],
+): number | undefined {
+  const fresh = members.filter((one) => roleOf(rollout, one.metadata) === "fresh");
+  const old = members.filter((one) => isHealthy(one) && roleOf(rollout, one.metadata) === "old");
   const updated = new Set(fresh.flatMap(({ metadata }) => deploymentOf(metadata) ?? []));
-  if (!old.some(({ metadata }) => updated.has(deploymentOf(metadata) ?? ""))) return 100;
-  const share = Math.floor((100 * fresh.length) / (fresh.length + old.length));
-  return Math.max(rollout.steps.at(-2) ?? 0, share);
+  if (!old.some(({ metadata }) => updated.has(deploymentOf(metadata) ?? ""))) return undefined;
+  // A pod that is still starting must not find a larger share when it becomes healthy.
+  const count = Math.max(1, fresh.filter(isHealthy).length);
+  const share = (100 * count) / (count + old.length);
+  return Math.floor(share) || Number(share.toPrecision(1));
 }
 
 /** Decides whether one pod must stay unready, so that Kubernetes keeps the pods of the serving version. */

@@ -68,7 +68,7 @@ test("new pods get their share while they are unready, and only a version that p
 
   const good = await startPod(GOOD);
   await good.becomesReady();
-  await reaches(GOOD, { step: 1, percent: 50, isOver: false });
+  await reaches(GOOD, { step: 1, percent: 33, isOver: false });
   expect(await bad.isReady()).toBe(false);
 });
 

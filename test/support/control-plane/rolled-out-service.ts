@@ -28,6 +28,7 @@ export function aRolloutService(...versions: string[]) {
   let generation = 0;
   const register = (id: string): void => {
     const metadata = new Map([["version", id.replace(/-.*/, "")]]);
+    if (service.isDeployment) metadata.set("kubernetes.pod", "orders-5d4f9c7b66-x7k2p");
     const health = service.sick.includes(id) ? "unhealthy" : "healthy";
     const registrationId = `${id}-${starts.get(id) ?? 0}` as RegistrationId;
     const more = {
@@ -43,6 +44,8 @@ export function aRolloutService(...versions: string[]) {
   const service = {
     plane,
     versions,
+    /** Whether the instances are pods of one Kubernetes Deployment. */
+    isDeployment: false,
     /** The instances that fail their health check. */
     sick: [] as string[],
     /** Advances time by `seconds`, reporting the given traffic per version each second. */

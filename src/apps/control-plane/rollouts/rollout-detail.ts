@@ -3,7 +3,7 @@ import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { isLongLived } from "./core/recent-use.ts";
 import { failsTooOften } from "./core/rollout.ts";
-import { isFirstRelease, isLastStep, isRolloutFinished } from "./core/rollout-spec.ts";
+import { isAccepted, isFirstRelease, isLastStep, isRolloutFinished } from "./core/rollout-spec.ts";
 import { REPORT_DELAY_MS } from "./core/step-time.ts";
 import type { VersionComparison } from "./core/step-traffic.ts";
 import { canCarry, describeShortage } from "./core/version-instances.ts";
@@ -29,6 +29,8 @@ export function describeProgress(facts: ProgressFacts): string {
     return `${verdict.why}; the versions are compared again as soon as the old version has a healthy instance`;
   if (spec.state === "delivering") return "waiting until every agent has this share";
   if (spec.state === "paused") return "the share stays, and a failing version is still rolled back";
+  if (isAccepted(spec) && hasHealthyInstance(spec, "fresh", members))
+    return `${spec.reason}; the share follows the pods while Kubernetes replaces them`;
   const aboutInstances = describeInstances(facts);
   if (aboutInstances !== undefined) return aboutInstances;
   if (rollout.isInOutage(nowMs))

@@ -8,7 +8,12 @@ import type { Labels } from "../../../routing/core/route-spec.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { EarlierRelease } from "./core/releases.ts";
 import { canRollBack, compareStepTraffic, failsTooOften, lacksEvidence } from "./core/rollout.ts";
-import { isFirstRelease, isPromotedOrAdopted, isRolloutFinished } from "./core/rollout-spec.ts";
+import {
+  isAccepted,
+  isFirstRelease,
+  isPromotedOrAdopted,
+  isRolloutFinished,
+} from "./core/rollout-spec.ts";
 import {
   countSuccesses,
   mostlyFails,
@@ -44,7 +49,8 @@ export function buildRolloutStatus(
   const nowMs = clock.nowMs();
   const comparison = compareStepTraffic(spec, traffic, nowMs);
   const facts = { service, rollout, comparison, members, nowMs };
-  const isDue = spec.state === "observing" && nowMs - traffic.sinceMs >= spec.stepTimeMs;
+  const isDue =
+    spec.state === "observing" && !isAccepted(spec) && nowMs - traffic.sinceMs >= spec.stepTimeMs;
   const isLacking =
     isDue && !isFirstRelease(spec) && lacksEvidence(comparison.verdict, traffic, nowMs);
   const overruled = isRolloutFinished(spec) ? undefined : rollouts.whyOverruled(service, spec.to);

@@ -1,7 +1,14 @@
 import { labelsText } from "../../../../routing/core/label-subset.ts";
+import { podSharePercent } from "../../../../routing/core/rolling-update.ts";
 import type { Labels } from "../../../../routing/core/route-spec.ts";
 import { canRollBack } from "./rollout.ts";
-import { isPromotedOrAdopted, isRolloutFinished, type RolloutSpec } from "./rollout-spec.ts";
+import {
+  isPromotedOrAdopted,
+  isRolloutFinished,
+  PROMOTED_BY,
+  type RolloutSpec,
+} from "./rollout-spec.ts";
+import { NO_BASELINE } from "./step-traffic.ts";
 import {
   type RolloutContext,
   toPromotedRollout,
@@ -39,10 +46,20 @@ export function applyRolloutCommand(
   if (action === "promote") {
     if (!hasHealthyInstance(spec, "fresh", members))
       return `no healthy instance of ${service} has ${labelsText(spec.to)}, and a promotion would retire the version that serves`;
-    return command.whyOverruled ?? toPromotedRollout(spec, `promoted by ${by}`, command);
+    return command.whyOverruled ?? promote(spec, command);
   }
   if ((action === "pause") === (spec.state === "paused")) return spec;
   return { ...spec, state: action === "pause" ? "paused" : "delivering", changedAtMs: wallMs };
+}
+
+/** A Deployment's few new pods could not carry all requests, so its promotion takes effect in the last step. */
+function promote(spec: RolloutSpec, command: RolloutCommand): RolloutSpec {
+  const reason = PROMOTED_BY + command.by;
+  const percent = podSharePercent(spec, command.members);
+  if (percent === undefined) return toPromotedRollout(spec, reason, command);
+  const { baseline = NO_BASELINE, steps } = spec;
+  const last = { step: steps.length - 1, percent, baseline, reason, changedAtMs: command.wallMs };
+  return { ...spec, ...last, state: "delivering" };
 }
 
 function afterEnd(spec: RolloutSpec, command: RolloutCommand): RolloutSpec | string {
@@ -52,7 +69,7 @@ function afterEnd(spec: RolloutSpec, command: RolloutCommand): RolloutSpec | str
   if (!isPromotedOrAdopted(spec))
     return action === "abort" || action === "undo" ? spec : `${already}; start another one`;
   // A verdict covers the instances that have started before its time.
-  const accepted = { ...spec, reason: `promoted by ${by}`, changedAtMs: command.wallMs };
+  const accepted = { ...spec, reason: PROMOTED_BY + by, changedAtMs: command.wallMs };
   if (action === "promote") return command.hasLateInstances ? accepted : spec;
   if (action !== "undo") return `${already}; \`weir rollout undo ${service}\` takes it back`;
   const replaced = replacedBy(spec, command.beforeEnd);

@@ -39,7 +39,7 @@ export interface RolloutSpec extends RolloutPlan, RolloutTraffic {
   /** In milliseconds since 1970. */
   readonly startedAtMs: number;
   readonly changedAtMs: number;
-  /** Why the rollout ended or, while it is in progress, why it stepped back from the last step. */
+  /** Why the rollout ended or, while it is in progress, why it stepped back from the last step, or who promoted it. */
   readonly reason?: string | undefined;
   readonly baseline?: Baseline | undefined;
   /** Set only under a Policy: the versions in service besides `to`. Any other version waits for its rollout. */
@@ -69,6 +69,13 @@ export function isLastStep({ step, steps }: RolloutSpec): boolean {
 /** Whether a running rollout began without an old version. Any other one brings a baseline to its last step. */
 export function isFirstRelease(spec: RolloutSpec): boolean {
   return !isRolloutFinished(spec) && isLastStep(spec) && spec.baseline === undefined;
+}
+
+export const PROMOTED_BY = "promoted by ";
+
+/** Whether an operator has promoted a running rollout, which now only waits for Kubernetes to replace the pods. */
+export function isAccepted(spec: RolloutSpec): boolean {
+  return !isRolloutFinished(spec) && spec.reason?.startsWith(PROMOTED_BY) === true;
 }
 
 /** The time that a process gets to warm up, and for which its failure counts. A verdict can still precede the timeout. */

@@ -1,8 +1,7 @@
-import { lastStepPercent } from "../../../../routing/core/rolling-update.ts";
 import { isSmallBaseline, lacksOnlyBaseline } from "./analysis.ts";
-import { isFirstRelease, isLastStep, type RolloutSpec } from "./rollout-spec.ts";
+import { isAccepted, isFirstRelease, isLastStep, type RolloutSpec } from "./rollout-spec.ts";
 import { exceedsErrorRate, mostlyFails, sumSamples } from "./sample.ts";
-import { isStepTooSmall } from "./step-fit.ts";
+import { isStepTooSmall, stepPercent } from "./step-fit.ts";
 import { REPORT_DELAY_MS } from "./step-time.ts";
 import {
   type ComparisonOptions,
@@ -86,15 +85,21 @@ export function advanceRollout(spec: RolloutSpec, facts: RolloutFacts): RolloutS
   if (isFirstRelease(spec) && hasOld) return { ...atStep(spec, 0, facts), state: heldState(spec) };
   const comparison = compareStepTraffic(spec, traffic, nowMs);
   const { verdict } = comparison;
-  if (verdict.kind === "fail" && hasOld) return handleFailedVerdict(spec, verdict.why, facts);
+  if (verdict.kind === "fail" && hasOld && !isAccepted(spec))
+    return handleFailedVerdict(spec, verdict.why, facts);
   const unfit = canRollBack(spec, members) ? whyUnfit(spec, comparison, facts) : undefined;
   if (unfit !== undefined) return toWithdrawnRollout(spec, "rolled-back", unfit, facts);
-  const percent = isLastStep(spec) ? lastStepPercent(spec, members) : spec.percent;
-  if (percent !== spec.percent) return { ...spec, percent };
+  const isRateKnown = nowMs - traffic.sinceMs >= spec.stepTimeMs;
+  const percent = stepPercent(spec, members, isRateKnown ? traffic.perSecond(nowMs) : 0);
+  if (percent !== spec.percent)
+    return { ...spec, percent, ...(isLastStep(spec) && { changedAtMs }) };
   if (spec.state === "paused") return undefined;
+  if (isAccepted(spec) && !awaitsPods(spec, facts) && hasHealthyInstance(spec, "fresh", members))
+    return toPromotedRollout(spec, spec.reason ?? "", facts);
   const alone = withoutOldVersion(spec, comparison, facts);
   if (alone !== undefined) return alone;
-  if (spec.state === "observing") return nextStep(spec, comparison, facts);
+  if (spec.state === "observing")
+    return isAccepted(spec) ? undefined : nextStep(spec, comparison, facts);
   return facts.isDelivered ? { ...spec, state: "observing", changedAtMs } : undefined;
 }
 
@@ -110,10 +115,13 @@ function nextStep(
     return isStepTooSmall(spec, traffic, nowMs) ? atStep(spec, spec.step + 1, facts) : undefined;
   if (comparison.verdict.kind !== "pass" || traffic.time.leftMs > 0) return undefined;
   if (!isLastStep(spec)) return atStep(spec, spec.step + 1, facts);
-  // A promotion would give the new pods all requests at once, but a Deployment may also be paused for good.
-  const awaitsPods = spec.percent !== 100 && nowMs - traffic.sinceMs < spec.stepTimeoutMs;
-  const hasStayed = facts.carriesMs >= spec.stepTimeMs && !awaitsPods;
+  const hasStayed = facts.carriesMs >= spec.stepTimeMs && !awaitsPods(spec, facts);
   return hasStayed ? toPromotedRollout(spec, "every step passed", facts) : undefined;
+}
+
+/** A promotion would give the new pods all requests at once, but a Deployment may also be paused for good. */
+function awaitsPods(spec: RolloutSpec, { wallMs }: RolloutFacts): boolean {
+  return spec.percent !== 100 && wallMs - spec.changedAtMs < spec.stepTimeoutMs;
 }
 
 /**
@@ -202,6 +210,6 @@ function atStep(
   { traffic, wallMs, members }: RolloutFacts,
 ): RolloutSpec {
   const baseline = traffic.addedTo(spec.baseline ?? NO_BASELINE);
-  const percent = isLastStep({ ...spec, step }) ? lastStepPercent(spec, members) : spec.steps[step];
+  const percent = stepPercent({ ...spec, step }, members);
   return { ...spec, state: "delivering", step, percent, baseline, changedAtMs: wallMs };
 }

@@ -1,5 +1,12 @@
-import { DEFAULT_SETTINGS, type RolloutSettings, type RolloutSpec } from "./rollout-spec.ts";
+import { podSharePercent } from "../../../../routing/core/rolling-update.ts";
+import {
+  DEFAULT_SETTINGS,
+  isLastStep,
+  type RolloutSettings,
+  type RolloutSpec,
+} from "./rollout-spec.ts";
 import type { StepTraffic } from "./step-traffic.ts";
+import type { RolloutInstance } from "./versions.ts";
 
 /** Fits the default steps and the default timeout to a service's traffic. Settings that a user has changed apply as given. */
 
@@ -25,6 +32,23 @@ function hasDefaultTimeout({ stepTimeoutMs }: RolloutSettings): boolean {
 /** The share of the last step in which both versions get requests. A rollout never leaves that step without a verdict. */
 function decidingShare({ steps }: RolloutSettings): number {
   return (steps.at(-2) ?? 0) / 100;
+}
+
+/**
+ * Returns the new version's share at the rollout's step. Kubernetes starts only a few new pods beside the old ones,
+ * and these could not carry a large share.
+ * @param perSecond the service's request rate; 0 if it is not known
+ */
+export function stepPercent(
+  spec: RolloutSpec,
+  members: readonly RolloutInstance[],
+  perSecond = 0,
+): number {
+  const planned = spec.steps[spec.step] ?? 100;
+  const limited = Math.min(planned, podSharePercent(spec, members) ?? 100);
+  const isEnough = (percent: number): boolean => (perSecond * percent) / 100 >= LEAST_PER_SECOND;
+  // Pods that are almost idle have room, and the limit would prevent a verdict.
+  return !isLastStep(spec) && !isEnough(limited) && isEnough(planned) ? planned : limited;
 }
 
 /** Whether a step without a verdict should give way to the next one, which can reach a verdict sooner. */

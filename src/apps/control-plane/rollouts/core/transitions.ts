@@ -7,6 +7,7 @@ import {
   type RolloutPlan,
   type RolloutSpec,
 } from "./rollout-spec.ts";
+import { stepPercent } from "./step-fit.ts";
 import {
   appendRetiredVersions,
   distinctVersions,
@@ -49,17 +50,17 @@ export function toStartedRollout(
   const serving = versionsDisjointFrom(to, replaced, members).filter((one) =>
     instancesWithLabels(one, members).some(isHealthy),
   );
-  return {
+  const started: RolloutSpec = {
     ...plan,
     state: "delivering",
     step: 0,
-    percent: plan.steps[0],
     retired: withoutVersions(kept, serving),
     from: known && withoutVersions(distinctVersions([...known, ...serving]), [to]),
     // The start time identifies the rollout, and orders it after the previous rollout despite clock skew.
     startedAtMs: Math.max(wallMs, (former?.startedAtMs ?? -1) + 1),
     changedAtMs: wallMs,
   };
+  return { ...started, percent: stepPercent(started, members) };
 }
 
 /** Ends the rollout and retires the old versions. Later versions receive requests as if there were no rollout. */
