@@ -68,3 +68,38 @@ test("a promotion by hand ends although the Deployment is paused", async () => {
   await service.run(35);
   expect(service.spec()?.state).toBe("promoted");
 });
+
+test.each([
+  ["no requests", {}],
+  ["a request a minute", { v1: [1] as const, v2: [1] as const }],
+])("a Deployment with %s finishes its update, and is only adopted", async (_, traffic) => {
+  const service = await anUpdate({ stepTime: "1m" });
+  for (let minute = 0; minute < 4; minute++) {
+    expect(service.spec()?.step).toBeLessThan(3);
+    await service.run(1, traffic);
+    await service.run(62);
+  }
+  expect(service.spec()).toMatchObject({ step: 3, percent: 10 });
+  await service.runs("v2");
+  await service.run(310);
+  expect(service.spec()?.state).toBe("adopted");
+});
+
+test.each([
+  ["has failed one of its few requests", 1, { v2: [1, 1] }],
+  ["fails together with the old one", 120, { v1: [90, 90], v2: [10, 10] }],
+  ["gets none of the service's many requests", 120, { v1: [5] }],
+] as const)("a version that %s stays held", async (_, seconds, traffic) => {
+  const service = await anUpdate({ steps: [50, 100] });
+  await service.run(seconds, traffic);
+  await service.run(120 - seconds);
+  expect(service.spec()).toMatchObject({ state: "observing", step: 0 });
+});
+
+test("an idle service outside Kubernetes keeps waiting for requests", async () => {
+  const service = aRolloutService("v1", "v2");
+  await service.run(1);
+  await service.start("v2");
+  await service.run(120);
+  expect(service.spec()).toMatchObject({ state: "observing", step: 0 });
+});

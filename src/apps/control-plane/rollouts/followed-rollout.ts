@@ -59,7 +59,13 @@ export class FollowedRollout {
     this.traffic = new StepTraffic(spec.stepTimeMs, nowMs);
     this.use = new RecentInstanceTraffic(nowMs + LATE_REPORTS_MS);
     this.#polledAtMs = nowMs;
-    this.#sinceMs = { shortMs: nowMs, freshGoneMs: nowMs, oldGoneMs: nowMs, carriesMs: nowMs };
+    this.#sinceMs = {
+      shortMs: nowMs,
+      freshGoneMs: nowMs,
+      oldGoneMs: nowMs,
+      carriesMs: nowMs,
+      calmMs: nowMs,
+    };
   }
 
   /** Applies a newly stored spec. Traffic counts for a step only once every agent uses the step's traffic split. */
@@ -104,6 +110,7 @@ export class FollowedRollout {
     return {
       capacity,
       carriesMs: lasted("carriesMs", canCarry(capacity)),
+      calmMs: lasted("calmMs", !this.isInOutage(nowMs)),
       shortMs: lasted("shortMs", isShort),
       freshGoneMs: lasted("freshGoneMs", this.#wasHealthy && !isFresh && isOld),
       oldGoneMs: lasted("oldGoneMs", isFresh && !isOld),

@@ -1,7 +1,14 @@
+import { podSharePercent } from "../../../../routing/core/rolling-update.ts";
 import { isSmallBaseline, lacksOnlyBaseline } from "./analysis.ts";
 import { isAccepted, isFirstRelease, isLastStep, type RolloutSpec } from "./rollout-spec.ts";
-import { exceedsErrorRate, mostlyFails, sumSamples } from "./sample.ts";
-import { isStepTooSmall, stepPercent } from "./step-fit.ts";
+import {
+  countSuccesses,
+  exceedsErrorRate,
+  mostlyFails,
+  type Samples,
+  sumSamples,
+} from "./sample.ts";
+import { isStepTooSmall, isTooQuiet, stepPercent } from "./step-fit.ts";
 import { REPORT_DELAY_MS } from "./step-time.ts";
 import {
   type ComparisonOptions,
@@ -31,6 +38,8 @@ export interface VersionDowntimes {
   readonly oldGoneMs: number;
   /** The new version can carry the service. */
   readonly carriesMs: number;
+  /** No outage of both versions keeps their requests from being counted. */
+  readonly calmMs: number;
 }
 
 export interface InstanceFacts extends VersionDowntimes {
@@ -111,12 +120,39 @@ function nextStep(
   const { nowMs, traffic } = facts;
   if (needsBaseline(spec, comparison, facts)) return atStep(spec, spec.step - 1, facts);
   if (!canCarry(facts.capacity) || facts.isOverruled) return undefined;
-  if (lacksEvidence(comparison.verdict, traffic, nowMs))
-    return isStepTooSmall(spec, traffic, nowMs) ? atStep(spec, spec.step + 1, facts) : undefined;
+  if (lacksEvidence(comparison.verdict, traffic, nowMs)) {
+    if (isStepTooSmall(spec, traffic, nowMs)) return atStep(spec, spec.step + 1, facts);
+    if (!holdsPodsInVain(spec, comparison, facts)) return undefined;
+    // The step with the largest share gets its chance before the pods are released.
+    return atStep(spec, Math.max(spec.step + 1, spec.steps.length - 2), facts);
+  }
   if (comparison.verdict.kind !== "pass" || traffic.time.leftMs > 0) return undefined;
   if (!isLastStep(spec)) return atStep(spec, spec.step + 1, facts);
   const hasStayed = facts.carriesMs >= spec.stepTimeMs && !awaitsPods(spec, facts);
   return hasStayed ? toPromotedRollout(spec, "every step passed", facts) : undefined;
+}
+
+/**
+ * Whether a Deployment's update waits for a verdict that cannot come, as when its callers are outside the mesh. The
+ * few requests that there were must show no fault.
+ */
+function holdsPodsInVain(
+  spec: RolloutSpec,
+  comparison: VersionComparison,
+  { members, traffic, nowMs, calmMs }: RolloutFacts,
+): boolean {
+  const errorPercent = (samples: Samples): number => {
+    const sum = sumSamples(samples);
+    return (100 * (sum.requests - countSuccesses(sum))) / Math.max(1, sum.requests);
+  };
+  return (
+    !isLastStep(spec) &&
+    podSharePercent(spec, members) !== undefined &&
+    isTooQuiet(spec, traffic.perSecond(nowMs), Math.min(calmMs, nowMs - traffic.sinceMs)) &&
+    !comparison.isWarmingUp &&
+    !failsTooOften(spec, comparison) &&
+    errorPercent(comparison.fresh) <= errorPercent(comparison.old) + spec.errorIncrease
+  );
 }
 
 /** A promotion would give the new pods all requests at once, but a Deployment may also be paused for good. */

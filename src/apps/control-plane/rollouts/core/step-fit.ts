@@ -4,6 +4,7 @@ import {
   isLastStep,
   type RolloutSettings,
   type RolloutSpec,
+  settlingMs,
 } from "./rollout-spec.ts";
 import type { StepTraffic } from "./step-traffic.ts";
 import type { RolloutInstance } from "./versions.ts";
@@ -60,6 +61,18 @@ export function isStepTooSmall(spec: RolloutSpec, traffic: StepTraffic, nowMs: n
   if (traffic.perSecond(nowMs) * decidingShare(spec) < LEAST_PER_SECOND) return false;
   const limitMs = spec.stepTimeoutMs / 2;
   return elapsedMs >= limitMs || (traffic.requests.fresh * limitMs) / elapsedMs < USUAL_REQUESTS;
+}
+
+/**
+ * Whether a step has shown that the service has too few requests to judge a version, even at half of them. The default
+ * wait lets a Deployment's update end before Helm and `kubectl rollout status` give up.
+ * @param calmMs how long the step has counted requests without an interruption
+ */
+export function isTooQuiet(spec: RolloutSpec, perSecond: number, calmMs: number): boolean {
+  const longWaitMs = hasDefaultTimeout(spec) ? settlingMs(spec) : spec.stepTimeoutMs / 2;
+  const isDeciding = spec.step === spec.steps.length - 2;
+  const waitMs = Math.max(spec.stepTimeMs, isDeciding ? longWaitMs : 0);
+  return calmMs >= waitMs && perSecond / 2 < LEAST_PER_SECOND;
 }
 
 /** Returns the time after which a step without a verdict counts as stalled. */
