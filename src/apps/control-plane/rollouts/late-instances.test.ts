@@ -131,9 +131,25 @@ test("without requests, a new instance stalls until an operator accepts it, and 
   expect(await service.status("v2")).toMatchObject(PROMOTED);
 });
 
-test("an idle instance from an earlier deploy does not hold up a job, and is not called promoted", async () => {
+test.each([
+  [0, PROMOTED],
+  [20, VERIFYING],
+])(
+  "a redeploy without requests stays stalled until it is tested (%i of 100 requests fail)",
+  async (failed, end) => {
+    const service = await aPromotedService(0);
+    await service.runs("v2-b");
+    await service.run(200);
+    expect(await service.start("v2")).toMatchObject({ ...VERIFYING, isStalled: true });
+    expect(service.alarms()).toEqual([]);
+    await service.run(3, { "v2-b": [100, failed] });
+    expect(await service.status("v2")).toMatchObject(end);
+  },
+);
+
+test("an idle instance beside a judged one does not hold up later jobs, and is not called promoted", async () => {
   const service = await aPromotedService(0);
-  await service.runs("v2-b");
+  await service.runs("v2", "v2-b");
   await service.run(180);
   expect(await service.status("v2")).toMatchObject({ state: "adopted", isOver: true });
   await service.run(3, { "v2-b": [100] });

@@ -9,7 +9,7 @@ import { REPORT_DELAY_MS } from "./step-time.ts";
 import { TrialRequests, Yardstick } from "./trial-requests.ts";
 import { instancesInRole } from "./versions.ts";
 
-/** After this many step timeouts, an instance belongs to no running deploy, and a pipeline no longer waits for it. */
+/** After this many step timeouts, an instance belongs to no running deploy, and a pipeline waits for it only if no other has passed. */
 const DEPLOY_TIMEOUTS = 3;
 
 /** What the instances that arrived after a release's verdict mean for its state. */
@@ -90,7 +90,7 @@ export class LateInstances {
       if (process === undefined || samples.size === 0) continue;
       const { trial } = process;
       // A replica that has restarted knows of no passed instance, and measures by the long-serving ones.
-      const standsIn = trial && !hasPassed && !trial.failure && !this.#isInDeploy(trial, wallMs);
+      const standsIn = trial && !hasPassed && !trial.failure && !trial.wasSeenEarly;
       if (trial === undefined || standsIn) this.#yardstick.add(side, sumSamples(samples));
       if (trial === undefined || wallMs < trial.countsFromMs) continue;
       trial.requests.add(side, samples);
@@ -100,7 +100,10 @@ export class LateInstances {
 
   /** Whether a pipeline may be waiting for the verdict on an instance. */
   isDeploying(wallMs: number): boolean {
-    return this.#onTrial().some(({ trial }) => this.#isInDeploy(trial, wallMs));
+    const isUnjudged = this.#spec.state !== "adopted" && !this.#hasJudgedInstance();
+    return this.#onTrial().some(
+      ({ trial }) => (isUnjudged && trial.wasSeenEarly) || this.#isInDeploy(trial, wallMs),
+    );
   }
 
   /** @returns `undefined` if every instance of the release has passed */
@@ -128,7 +131,17 @@ export class LateInstances {
     const unproven = own.filter(({ endpoint }) => isUp(endpoint));
     if (unproven.length === 0 || state === "adopted") return undefined;
     const detail = `${nameOf(unproven)} started after the verdict, and neither passed nor failed the tests`;
-    return { state: "adopted", detail, isStalled: false };
+    // Waiting proves nothing, so a retry of a stalled redeploy must not succeed. A replica that has
+    // restarted since the deploy cannot know whether the instances had passed.
+    const isStalled =
+      !this.#hasJudgedInstance() && unproven.some(({ trial }) => trial.wasSeenEarly);
+    return { state: isStalled ? "verifying" : "adopted", detail, isStalled };
+  }
+
+  #hasJudgedInstance(): boolean {
+    return [...this.#processes.values()].some(
+      ({ endpoint, trial, goneAtMs }) => !trial && goneAtMs === undefined && isInService(endpoint),
+    );
   }
 
   #ejected(id: string, wallMs: number): void {
