@@ -98,18 +98,26 @@ export function advanceRollout(spec: RolloutSpec, facts: RolloutFacts): RolloutS
     return handleFailedVerdict(spec, verdict.why, facts);
   const unfit = canRollBack(spec, members) ? whyUnfit(spec, comparison, facts) : undefined;
   if (unfit !== undefined) return toWithdrawnRollout(spec, "rolled-back", unfit, facts);
-  const isRateKnown = nowMs - traffic.sinceMs >= spec.stepTimeMs;
-  const percent = stepPercent(spec, members, isRateKnown ? traffic.perSecond(nowMs) : 0);
-  if (percent !== spec.percent)
-    return { ...spec, percent, ...(isLastStep(spec) && { changedAtMs }) };
+  const fitted = withFittedShare(spec, facts);
+  if (fitted !== undefined) return fitted;
   if (spec.state === "paused") return undefined;
   if (isAccepted(spec) && !awaitsPods(spec, facts) && hasHealthyInstance(spec, "fresh", members))
     return toPromotedRollout(spec, spec.reason ?? "", facts);
   const alone = withoutOldVersion(spec, comparison, facts);
   if (alone !== undefined) return alone;
-  if (spec.state === "observing")
-    return isAccepted(spec) ? undefined : nextStep(spec, comparison, facts);
+  if (spec.state === "observing") return nextStep(spec, comparison, facts);
   return facts.isDelivered ? { ...spec, state: "observing", changedAtMs } : undefined;
+}
+
+/** In the last step, a changed share shows that Kubernetes is still replacing pods, which renews the wait for them. */
+function withFittedShare(
+  spec: RolloutSpec,
+  { wallMs, nowMs, traffic, members }: RolloutFacts,
+): RolloutSpec | undefined {
+  const isRateKnown = nowMs - traffic.sinceMs >= spec.stepTimeMs;
+  const percent = stepPercent(spec, members, isRateKnown ? traffic.perSecond(nowMs) : 0);
+  if (percent === spec.percent) return undefined;
+  return { ...spec, percent, changedAtMs: isLastStep(spec) ? wallMs : spec.changedAtMs };
 }
 
 function nextStep(
@@ -118,6 +126,7 @@ function nextStep(
   facts: RolloutFacts,
 ): RolloutSpec | undefined {
   const { nowMs, traffic } = facts;
+  if (isAccepted(spec)) return undefined;
   if (needsBaseline(spec, comparison, facts)) return atStep(spec, spec.step - 1, facts);
   if (!canCarry(facts.capacity) || facts.isOverruled) return undefined;
   if (lacksEvidence(comparison.verdict, traffic, nowMs)) {
