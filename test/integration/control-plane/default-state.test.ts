@@ -102,7 +102,7 @@ test("the backup of a server that keeps nothing is restored into the default sta
   const server = await aServer(scratchFolder(), await freeAddress(), ["--state-dir=none"]);
   await server.applyRoute("route-one");
   expect(await server.run("backup saved")).toMatchObject({ exit: 0 });
-  expect(await server.run("restore saved")).toMatchObject({ exit: 0 });
+  expect(await server.run("restore saved --state-dir .weir/server")).toMatchObject({ exit: 0 });
   const restored = await aServer(server.folder, "127.0.0.1:0", ["--state-dir=.weir/server"]);
   expect(await restored.routes()).toContain("route-one");
 });

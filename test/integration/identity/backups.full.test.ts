@@ -20,7 +20,7 @@ async function aSecuredServer(initFlags = "") {
     return out.trim();
   };
   const serve = () => terminal.server("--listen", listen, "--state-dir", ".weir/server");
-  await must(`init ${initFlags}`.trim());
+  await must(`init --state-dir .weir/server ${initFlags}`.trim());
   let server = await serve();
   terminal.write("access.yaml", ACCESS);
   await must("apply -f access.yaml");
@@ -52,7 +52,7 @@ test("a backup and the operator's identity restore a secured mesh, even after th
     return keyOf() !== former;
   });
   await site.loseDisk();
-  await site.must("restore saved");
+  await site.must("restore saved --state-dir .weir/server");
   await site.restart();
   expect(await site.must("get access orders")).toContain("orders");
   expect(await site.must("whoami --identity orders")).toContain("svc/orders");
@@ -85,7 +85,7 @@ test("a timer's backup is restored by every operator who is not revoked, but not
   expect(forged.err).toContain("replica-key.pem is missing");
 
   await site.must("restore saved --state-dir drill --identity safe");
-  await site.must("restore saved --identity ann");
+  await site.must("restore saved --identity ann --state-dir .weir/server");
   await site.restart();
   expect(await site.must("get access orders --identity ann")).toContain("orders");
 });
@@ -95,7 +95,7 @@ test("after a theft, a backup fails until a new operator has a backup key, and t
   await site.must("backup earlier");
   cpSync(site.path(".weir/identity"), site.path("stolen"), { recursive: true });
   await site.must("ca rotate --compromised");
-  await site.must("init --replace");
+  await site.must("init --replace --state-dir .weir/server");
   site.write("token", await site.must("token create --role operator --name ci --bearer"));
   const byToken = "--token-file token --ca .weir/identity/ca.pem";
   const refused = await site.run(`backup refused ${byToken}`);

@@ -77,7 +77,10 @@ function freeFolder(
 export function defineInit(command: Command, context: CliContext): void {
   command
     .addOption(stateDirOption("state directory of the first control plane replica"))
-    .option("--cluster [name]", "create a cluster whose replicas run their own NATS servers")
+    .option(
+      "--cluster [name]",
+      `create a cluster whose replicas run their own NATS servers; --state-dir then defaults to ${DEFAULT_STATE_DIR}`,
+    )
     .option(
       "--advertise <host[:port]>",
       "address at which other replicas reach this replica; requires --cluster",
