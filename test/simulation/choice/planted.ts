@@ -1,6 +1,5 @@
 import { Detour } from "../../../src/proxy/health/core/detour.ts";
 import { FailureRun } from "../../../src/proxy/health/core/failure-run.ts";
-import { RequestRouter } from "../../../src/proxy/request/router.ts";
 import { BackupMoves } from "../../../src/proxy/upstream/backup-moves.ts";
 import { Diversions } from "../../../src/proxy/upstream/diversions.ts";
 import { type PlantedFault, patchMember } from "../breaks.ts";
@@ -16,12 +15,6 @@ interface ChoiceFault extends PlantedFault {
 
 /** The injected bugs, by the names that `--break` accepts. */
 export const PLANTED_CHOICE_FAULTS: Readonly<Record<string, ChoiceFault>> = {
-  /** An ejection empties a backend as health checks do, which opens the Route's other versions. */
-  "ejection-opens": {
-    violation: "forbidden",
-    suits: ({ layout, condition }) => layout === "other-rule" && isFailure(condition),
-    plant: () => patchMember(RequestRouter.prototype, "hasInstances", () => false),
-  },
   /** Any failure justifies a backup. */
   "burst-moves": {
     violation: "harmed",
