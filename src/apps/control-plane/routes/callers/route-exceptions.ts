@@ -83,7 +83,7 @@ export const ROUTE_EXCEPTIONS: Readonly<
     affects: ({ rule }) => hasBackendStatus(rule),
   },
   "other-subset": {
-    ignores: "the subset of another service",
+    effect: "requests for a subset of another service fail",
     affects: (use) => otherServices(use).some(({ subset }) => subset),
   },
   "other-rules": {

@@ -44,7 +44,12 @@ export function weightedClustersOf(
   return [...Map.groupBy(split.backends, ({ service }) => service)].map(([key, backends]) => {
     const share = backends.reduce((sum, { weight }) => sum + weight, 0) / total;
     const own = key === named.key ? { ...named, split: split.name } : { key, port: undefined };
-    return { name: clusterName(own), weight: Math.max(1, Math.round(share * 1_000_000)) };
+    // The other service's cluster has all of its instances. A cluster with an invalid name is empty, and clients quote the name.
+    const isUnreachable = key !== named.key && backends.some(({ subset }) => subset !== undefined);
+    const name = isUnreachable
+      ? `xDS cannot select a subset of the service ${key}`
+      : clusterName(own);
+    return { name, weight: Math.max(1, Math.round(share * 1_000_000)) };
   });
 }
 
