@@ -8,6 +8,7 @@ import type { ForeignAdmission } from "./foreign-requests.ts";
 import type { InboundInstance } from "./inbound-address.ts";
 import type { InboundListenerSpec } from "./inbound-listener-spec.ts";
 import type { MeshSecurity } from "./mesh-security.ts";
+import type { AccessGate } from "./request/access-gate.ts";
 import { type InboundPathOptions, InboundRequestHandler } from "./request/inbound-path.ts";
 import { takeServedTraffic } from "./telemetry/traffic-reporter.ts";
 
@@ -18,6 +19,7 @@ export interface InboundPort extends InboundListenerSpec {
 /** The inbound listeners of one local instance: one per application port, or none without `inbound`. */
 export class InboundPorts {
   listeners: readonly InboundPort[] = [];
+  readonly #gate: AccessGate | undefined;
   readonly #foreign: ForeignAdmission | undefined;
   #local: InboundInstance;
   readonly #options: InboundPathOptions;
@@ -40,6 +42,8 @@ export class InboundPorts {
     this.#options = options;
     this.#security = security;
     if (inbound === undefined) return;
+    // The gate comes first, because it subscribes to the service whose exports the foreign admission reads.
+    this.#gate = security?.gateOf(service);
     this.#foreign = security?.foreign.open(service, instance.id);
     this.#formerPorts = formerPorts ?? security?.formerPorts(service, instance.id) ?? [];
     this.listeners = this.listenersFor(local);
@@ -50,7 +54,6 @@ export class InboundPorts {
     const { inbound: listen, instance } = local;
     if (listen === undefined) return [];
     const service = serviceKey(instance.namespace, instance.service);
-    const gate = this.#security?.gateOf(service);
     const create = (port: Port, i: number): InboundPort => ({
       ...placeOf(
         listen,
@@ -59,12 +62,12 @@ export class InboundPorts {
       ),
       service,
       isTcp: port.protocol === "tcp",
-      isStrict: () => gate?.isStrict === true,
+      isStrict: () => this.#gate?.isStrict === true,
       countForeign: this.#foreign?.countConnection,
       handler: new InboundRequestHandler(
         { ...local, instance: { ...instance, ports: [port] } },
         this.#options,
-        gate,
+        this.#gate,
         this.#foreign,
       ),
     });
