@@ -61,7 +61,8 @@ async function scenario(stage: Stage) {
     { v1: 20 },
   );
   await follow([toNew({ headers: { "x-beta": { present: false } } })], { v2: 20 });
-  await follow([{ backends: [v("v3")] }], { v1: 20 });
+  await follow([{ backends: [v("v3")] }], { failed: 20 });
+  await follow([{ backends: [v("v3"), { ...v("v1"), fallback: true }] }], { v1: 20 });
   await follow([{ fault: { abort: { status: 404 } } }], { failed: 20 });
   return buildRunOutcome("grpc-routes", {}, []);
 }

@@ -247,7 +247,10 @@ test.each([
         async (caller) => {
           await ask("operator", remove);
           await ask("owner", register);
-          return passesHttp(await ask(caller, call));
+          const response = await ask(caller, call);
+          // A Eureka client of another namespace does not find the instance that it wants to change.
+          const isHidden = port === "eureka" && !call.startsWith("GET") && response.status === 404;
+          return passesHttp(response) && !(isHidden && caller === "other service");
         },
       ],
     );

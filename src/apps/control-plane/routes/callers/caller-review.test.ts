@@ -8,6 +8,7 @@ import {
   XdsTestClient,
 } from "../../../../../test/support/control-plane/xds-client.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
+import { UNKNOWN_PLACE } from "../../../../discovery/core/reader-places.ts";
 import { withMeshTlsMark } from "../../../../shared/core/mesh-tls.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
 import type { ControlPlane } from "../../start.ts";
@@ -31,7 +32,11 @@ const CALLERS = {
   library: (plane) => new TestAgent(plane, "l", true, [], "", { program: "library" }).watch(),
   haproxy: (plane) => new TestAgent(plane, "h", true, [], "", { program: "haproxy" }).watch(),
   dns: (plane) =>
-    plane.servedLists.reading({ kind: "dns", caller: { name: "dns", peer: "" } }, ORDERS)(),
+    plane.servedLists.reading(
+      { kind: "dns", caller: { name: "dns", peer: "" } },
+      ORDERS,
+      UNKNOWN_PLACE,
+    )(),
   grpc: (plane) => new XdsTestClient(plane).ask("route", ORDERS),
   grpcWithIdentity: (plane) => new XdsTestClient(plane, { hasIdentity: true }).ask("route", ORDERS),
   envoyRoutes: (plane) => anEnvoy(plane, ORDERS),
