@@ -91,7 +91,7 @@ const NO_CA =
   "--state-dir holds no CA; start with --join and a token of `weir token create --role replica`, restore a backup, or run `weir init` for a new cluster";
 
 export type ServerConfig = z.infer<typeof schema> & {
-  /** Set if nobody named `stateDir` and no CA needs it, so that the server may start although it cannot write there. */
+  /** Set if no setting names `stateDir` and no CA needs it, so that the server may start although it cannot write there. */
   readonly isStateDirOptional?: true;
 };
 

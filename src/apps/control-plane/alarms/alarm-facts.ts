@@ -145,7 +145,7 @@ export class AlarmFactsCollector {
       const resting = endpoints.filter(({ isInMaintenance }) => isInMaintenance).length;
       const usableCount =
         states.healthy + Math.max(0, states.draining - resting) + (isFrozen ? states.suspect : 0);
-      // An operator who takes every instance out intends the outage. If the others have failed, nobody does.
+      // An operator who takes every instance out intends the outage. An outage is not intended if the others have failed.
       const isUnplannedOutage = usableCount === 0 && resting < records.size;
       return {
         usableCount,

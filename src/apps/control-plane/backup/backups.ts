@@ -44,7 +44,7 @@ export class Backups implements BackupService {
   async create(caller: Principal, backupKey: string): Promise<Backup> {
     this.#guard.allowAll(caller, "admin", "", "create a backup");
     const { replicaId, snapshots, copyState, resources, ca } = this.#options;
-    // Whoever can decrypt a backup controls the CA, which the right `admin` does not allow.
+    // A key that decrypts a backup gives control of the CA, which the right `admin` does not allow.
     if (ca !== undefined && backupKey !== "")
       this.#guard.allowAll(caller, "identity", "", "add a backup key");
     const { state, history } = resources.store;
