@@ -103,8 +103,9 @@ async function restoreFiles(
 ): Promise<void> {
   const { terminal } = context;
   const { replicaId, output, identity = NO_IDENTITY } = options;
+  // No server is called, so the other credentials must not hide the identity or conflict with it.
   const backupKeys = (await context.localIdentity()).backupKeysOf(
-    accessSettingsOf(context, options),
+    accessSettingsOf(context, { ...(options.identity && { identity }) }),
   );
   const unlocking = { backupKeys, isRequired: identity !== NO_IDENTITY };
   const restored = await (await context.backupFolder(folder)).restore(
