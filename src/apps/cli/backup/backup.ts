@@ -95,6 +95,12 @@ export function defineRestore(command: Command, context: CliContext): void {
     });
 }
 
+/** A restore calls no server, so the other credentials must not hide the identity or conflict with it. */
+async function backupKeysOf(context: CliContext, { identity }: RestoreOptions): Promise<string[]> {
+  const access = accessSettingsOf(context, identity === undefined ? {} : { identity });
+  return (await context.localIdentity()).backupKeysOf(access);
+}
+
 async function restoreFiles(
   context: CliContext,
   options: RestoreOptions,
@@ -103,10 +109,7 @@ async function restoreFiles(
 ): Promise<void> {
   const { terminal } = context;
   const { replicaId, output, identity = NO_IDENTITY } = options;
-  // No server is called, so the other credentials must not hide the identity or conflict with it.
-  const backupKeys = (await context.localIdentity()).backupKeysOf(
-    accessSettingsOf(context, { ...(options.identity && { identity }) }),
-  );
+  const backupKeys = await backupKeysOf(context, options);
   const unlocking = { backupKeys, isRequired: identity !== NO_IDENTITY };
   const restored = await (await context.backupFolder(folder)).restore(
     replicaId,
