@@ -14,7 +14,8 @@ const START_LIMIT_MS = 90_000;
 /** Each check of a starting process opens a connection, and a restarted replica takes a whole lease to settle. */
 const START_POLL_MS = 200;
 
-const ANSWER_LIMIT_MS = 30_000;
+/** After a replica's restart, a drain may wait 40 s for its Consul clients. */
+const ANSWER_LIMIT_MS = 60_000;
 
 const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
