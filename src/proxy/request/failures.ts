@@ -65,7 +65,7 @@ interface Failure {
   readonly advice: string;
 }
 
-export const FAILURE_RESPONSES: Readonly<Record<FailedAttemptEnd, Failure>> = {
+const FAILURE_RESPONSES: Readonly<Record<FailedAttemptEnd, Failure>> = {
   "connect-failed": {
     status: 502,
     reason: "UF",
@@ -137,10 +137,19 @@ export const FAILURE_RESPONSES: Readonly<Record<FailedAttemptEnd, Failure>> = {
   "client-gone": { status: 0, reason: "DC", what: "", advice: "" },
 };
 
+/** A 408 invites the client to repeat the request, and Chromium does so, although an instance has read its start. */
+const SLOW_WRITE: Failure = { ...FAILURE_RESPONSES["client-slow"], status: 400 };
+
+export function failureResponseOf(end: FailedAttemptEnd, method: string): Failure {
+  const isSlowWrite = end === "client-slow" && !IDEMPOTENT_METHODS.has(method);
+  return isSlowWrite ? SLOW_WRITE : FAILURE_RESPONSES[end];
+}
+
 /** Matches the code of a certificate or TLS error, with which `errorText` ends the description of an attempt. */
 const TLS_ERROR_CODE = /\((?:ERR_TLS_|ERR_SSL_|UNABLE_TO_|\w*CERT)\w*\)$/;
 
 interface AttemptHistory {
+  readonly method: string;
   /** Whether the endpoint's agent denied access. */
   readonly isDenied: boolean;
   readonly isExternal: boolean;
@@ -155,7 +164,7 @@ export function describeFailedRequest(
   story: AttemptHistory,
   decision: RoutingDecision | undefined,
 ): string {
-  const { status, what } = FAILURE_RESPONSES[end];
+  const { status, what } = failureResponseOf(end, story.method);
   const { attempts, history } = story;
   const tried = attempts === 1 ? "" : ` after ${attempts} attempts`;
   const advice = end === "connect-failed" ? connectAdvice(story) : failureAdvice(end, decision);

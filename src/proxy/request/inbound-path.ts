@@ -34,7 +34,7 @@ import { classifyRequestResult } from "../telemetry/request-result.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import type { AccessGate, AdmittedRequest } from "./access-gate.ts";
 import { TrustedProxies } from "./client-address.ts";
-import { FAILURE_RESPONSES } from "./failures.ts";
+import { failureResponseOf } from "./failures.ts";
 import { restoreForwardedFor } from "./original-forwarded-for.ts";
 import { inboundErrorMessage } from "./refusals.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
@@ -443,7 +443,7 @@ class InboundRequest implements AttemptListener, OpenRequest {
       const { namespace, service, id } = this.#path.program.instance;
       this.#path.invalidResponses.report(serviceKey(namespace, service), id, detail, nowMs);
     }
-    const failure = FAILURE_RESPONSES[end];
+    const failure = failureResponseOf(end, this.#exchange.method);
     if (failure.status > 0) {
       const { key } = this.#path.program;
       const message = `${failure.status}: ${failure.what}: ${key}: ${detail}. ${failure.advice}`;

@@ -35,8 +35,8 @@ import { requestTimeoutOf } from "../upstream/service-settings.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import {
   describeFailedRequest,
-  FAILURE_RESPONSES,
   type FailedAttemptEnd,
+  failureResponseOf,
   MAX_DESCRIBED_ATTEMPTS,
 } from "./failures.ts";
 import type { LongBodies } from "./long-bodies.ts";
@@ -461,7 +461,7 @@ export class ProxiedRequest implements AttemptListener {
 
   /** @param refusal set if the endpoint's agent refused, which a TCP client sees as a failed connection */
   #giveUp(end: FailedAttemptEnd, status: number, nowMs: number, refusal?: RequestResult): void {
-    const failure = FAILURE_RESPONSES[end];
+    const failure = failureResponseOf(end, this.#exchange.method);
     // A connection that this agent closed on purpose counts as a success.
     const wasCut = this.#attempt?.connection !== undefined && this.#attempt.wasCut;
     if (failure.status === 0)
@@ -469,6 +469,7 @@ export class ProxiedRequest implements AttemptListener {
     const outside = this.#route === undefined ? this.#exchange.host : undefined;
     const portless = end === "connect-failed" ? this.#selection?.groups?.whyPortless() : undefined;
     const story = {
+      method: this.#exchange.method,
       attempts: this.#attempts,
       history: portless ? `${portless}; ${this.#history}` : this.#history,
       outside,

@@ -127,7 +127,8 @@ test.each<{
   { ends: ["reset"], method: "POST", attempts: 1, status: 502 },
   { ends: ["timed-out"], method: "GET", attempts: 1, status: 504 },
   { ends: ["protocol-error"], method: "GET", attempts: 1, status: 502 },
-  { ends: ["client-slow"], method: "POST", attempts: 1, status: 408 },
+  { ends: ["client-slow"], method: "POST", attempts: 1, status: 400 },
+  { ends: ["client-slow"], method: "PUT", attempts: 1, status: 408 },
   { ends: ["client-gone"], method: "GET", attempts: 1, status: undefined },
   { ends: ["truncated"], method: "GET", attempts: 1, status: undefined },
 ])(

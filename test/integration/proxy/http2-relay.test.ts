@@ -66,7 +66,7 @@ test("an upload may outlast the request timeout as long as it makes progress", a
   const stalled = client.start({ method: "POST" });
   stalled.write("x");
   const [headers] = await once(stalled, "response");
-  expect(headers[":status"]).toBe(408);
+  expect(headers[":status"]).toBe(400);
 });
 
 test("a 4 MB body is relayed intact in both directions", async () => {

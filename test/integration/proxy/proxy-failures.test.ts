@@ -118,15 +118,22 @@ test("an endpoint that does not speak HTTP yields a 502", async () => {
   expect(headers["x-weir-reason"]).toBe("UP");
 });
 
-test("an incomplete request body yields a 408 and does not count as an endpoint failure", async () => {
-  const proxy = await proxyTo([await server(echoRequestAsJson)], {
-    settings: { requestTimeoutMs: 50 },
-  });
-  const head = "POST / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n";
-  const received = await sendRaw(proxy.port, `${head}Content-Length: 10\r\n\r\nhalf`);
-  expect(received).toMatch(/^HTTP\/1\.1 408 /);
-  expect(proxy.service.stats).toMatchObject({ failed: 0, cancelled: 1 });
-});
+test.each([
+  ["PUT", 408],
+  // Chromium repeats a request after a 408, and the instance has read the start of this one.
+  ["POST", 400],
+])(
+  "an incomplete %s body yields a %i and does not count as an endpoint failure",
+  async (method, status) => {
+    const proxy = await proxyTo([await server(echoRequestAsJson)], {
+      settings: { requestTimeoutMs: 50 },
+    });
+    const head = `${method} / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n`;
+    const received = await sendRaw(proxy.port, `${head}Content-Length: 10\r\n\r\nhalf`);
+    expect(received).toMatch(new RegExp(`^HTTP/1.1 ${status} .*x-weir-reason: DT`, "is"));
+    expect(proxy.service.stats).toMatchObject({ failed: 0, cancelled: 1 });
+  },
+);
 
 test("a request above the in-flight limit gets a 503", async () => {
   let release = (): void => {};

@@ -57,9 +57,9 @@ test("even a small upload may outlast the request timeout as long as it makes pr
   expect(await drip(proxy, 30_000, "x".repeat(500), 30)).toMatch(/got 30000$/);
 });
 
-test("a very slow upload gets a 408 and does not count as an endpoint failure", async () => {
+test("a very slow upload gets a 400 and does not count as an endpoint failure", async () => {
   const proxy = await proxyTo((request) => request.resume(), { requestTimeoutMs: 100 });
-  expect(await drip(proxy, 5_000, "x", 20)).toMatch(/^HTTP\/1\.1 408 /);
+  expect(await drip(proxy, 5_000, "x", 20)).toMatch(/^HTTP\/1\.1 400 /);
   expect(proxy.service.stats).toMatchObject({ failed: 0, cancelled: 1 });
 });
 
