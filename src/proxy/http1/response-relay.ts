@@ -17,6 +17,9 @@ const NO_UPGRADES =
 const UNREAD_BODY =
   "it confirmed a chunked body without reading it; set bufferBody: true in the Route, so that every body has a length";
 
+/** These servers keep their connections, but their applications cannot read a body after the response. */
+const WSGI_SERVER = /^server:\s*(?:gunicorn|WSGIServer)\b/im;
+
 /** An HTTP/2 server starts with a SETTINGS frame: a length below 64 KiB, type 4, stream 0. Source: RFC 9113, 3.4. */
 function beginsLikeHttp2(bytes: Buffer, at: number): boolean {
   return bytes.length >= at + 9 && bytes[at] === 0 && bytes.readUIntBE(at + 3, 6) === 4 * 2 ** 40;
@@ -200,10 +203,11 @@ export class ResponseRelay {
   }
 
   /** A response of unknown length may belong to a stream in both directions. */
-  #confirmsUnreadBody({ status, keepsConnection, bodyKind }: ResponseHead): boolean {
-    const isFinal = !keepsConnection && (bodyKind === "length" || bodyKind === "none");
+  #confirmsUnreadBody({ status, keepsConnection, bodyKind, lines }: ResponseHead): boolean {
+    const isFinal = bodyKind === "length" || bodyKind === "none";
     const isSuccess = status >= 200 && status < 300;
-    return isFinal && isSuccess && this.listener?.needsBodyRead?.() === true;
+    if (!isFinal || !isSuccess || this.listener?.needsBodyRead?.() !== true) return false;
+    return !keepsConnection || WSGI_SERVER.test(lines);
   }
 
   #awaitHead(input: Buffer, at: number): void {

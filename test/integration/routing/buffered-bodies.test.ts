@@ -273,15 +273,20 @@ describe.each(["http1", "http2"] as const)("with an %s client", (name) => {
       await waitUntil(() => expect(events).toEqual(["begun", "aborted"]));
     });
 
-    test("a streamed body that a server confirms without reading it gets 502", async () => {
+    test.each([
+      [{ connection: "close" }, 502],
+      [{ server: "gunicorn" }, 502],
+      // Other servers may go on reading after an early response.
+      [{}, 200],
+    ])("a streamed body that a server confirms early with %j gets %i", async (given, expected) => {
       const rules = [{ backends: [{ service: "wsgi" }] }];
       const { mesh, address } = await aSite({ bufferBody: undefined, rules });
-      const headers = { connection: "close", "content-length": 5 };
+      const headers = { ...given, "content-length": 5 };
       const server = await aServer((_, response) => response.writeHead(200, headers).end("got 0"));
       await mesh.register("wsgi", server.port, {}, "wsgi");
       const { body, status } = open(address);
       body.write("the start of a long upload");
-      expect(await status).toBe(502);
+      expect(await status).toBe(expected);
       body.destroy();
       expect(await post(address, 29, JSON_TYPE)).toBe(200);
     });
