@@ -1,5 +1,7 @@
 import { withDestinationGuards } from "../routing/core/destination-guards.ts";
+import { divertingRules, withDestinationRules } from "../routing/core/destination-rules.ts";
 import { withoutGuards } from "../routing/core/guarded-route.ts";
+import type { RouteSpec } from "../routing/core/route-spec.ts";
 import { compileRules, type ServiceRules } from "../routing/core/service-rules.ts";
 import { readRules, routingResources } from "../routing/schema/route-documents.ts";
 import { SPEC_VALUE_PARSERS } from "../routing/schema/route-schema.ts";
@@ -30,7 +32,15 @@ export function compiledRulesOf(view: ServiceResources): Compiled {
 
 const guardless = new WeakMap<ServiceView, Compiled>();
 
-/** Returns a service's routing rules for clients that cannot run route filters. Guarded requests fail with 503. */
+/** Whether a Route changes what xDS clients may forward to its service. */
+export function limitsForwarding(rules: ServiceRules | undefined): boolean {
+  return rules !== undefined && (rules.isGuarded || divertingRules(rules).length > 0);
+}
+
+/**
+ * Returns a service's routing rules for clients that run no filters, and no rules of a forwarded request's destination.
+ * The requests that need either fail with 503.
+ */
 export function rulesWithoutFilters(
   view: ServiceView,
   services: { find(key: ServiceKey): ServiceView | undefined },
@@ -38,19 +48,22 @@ export function rulesWithoutFilters(
   const own = compiledRulesOf(view);
   const { rules } = own;
   if (rules === undefined) return own;
-  const guarded = rules.others
+  const others = rules.others
     .flatMap((key) => services.find(key) ?? [])
     .map(compiledRulesOf)
-    .filter((other) => other.rules?.isGuarded);
-  if (!rules.isGuarded && guarded.length === 0) return own;
-  const revisions = [own, ...guarded].map((one) => `${one.rules?.service}@${one.revisions}`).join();
+    .filter((other) => limitsForwarding(other.rules));
+  if (!rules.isGuarded && others.length === 0) return own;
+  const revisions = [own, ...others].map((one) => `${one.rules?.service}@${one.revisions}`).join();
   const known = guardless.get(view);
   if (known?.revisions === revisions) return known;
-  const destinations = guarded.flatMap((other) => other.rules ?? []);
-  const spec = withoutGuards(withDestinationGuards(rules, destinations));
+  const compile = (spec: RouteSpec): ServiceRules =>
+    compileRules(rules.service, spec, rules.rollout, SPEC_VALUE_PARSERS);
+  const destinations = others.flatMap((other) => other.rules ?? []);
+  const forwarding = compile(withDestinationRules(rules, destinations));
+  const guarded = destinations.filter(({ isGuarded }) => isGuarded);
   const next = {
     revisions,
-    rules: compileRules(rules.service, spec, rules.rollout, SPEC_VALUE_PARSERS),
+    rules: compile(withoutGuards(withDestinationGuards(forwarding, guarded))),
   };
   guardless.set(view, next);
   return next;

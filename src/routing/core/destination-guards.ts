@@ -86,7 +86,7 @@ function guardedAreas(owners: readonly { spec: Pick<RuleSpec, "matches"> }[]): A
 }
 
 /** Narrows `match` to the requests that lie in `guarded` after the rewrite; `undefined` if there are none. */
-function guardedPart(
+export function guardedPart(
   match: MatchSpec,
   rewrite: RewriteSpec | undefined,
   guarded: Area,

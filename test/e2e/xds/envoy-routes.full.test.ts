@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { countResults, sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { installEnvoy } from "../harness/envoy-binary.ts";
@@ -89,6 +90,15 @@ async function scenario(stage: Stage) {
   expect(await countResults(30, async () => `${(await ask("/retried")).status}`)).toEqual({
     200: 30,
   });
+
+  // Envoy cannot follow the rules of a service to which it forwards, so it must not misdeliver their requests.
+  const tenant = { matches: [{ headers: { "x-tenant": "a" } }], backends: [v("carts")] };
+  await applyRoutes(stage, plane.address, { carts: { rules: [tenant] } });
+  const carts = async (name: string) =>
+    (await ask("/carts", { headers: { "x-tenant": name } })).status;
+  await waitUntil(async () => expect(await carts("a")).toBe(503));
+  expect(await carts("b")).toBe(200);
+  expect(await body("/", { headers: { "x-tenant": "a" } })).toBe("v1");
 
   const guard = { networks: { allow: ["127.0.0.1"] } };
   await apply([

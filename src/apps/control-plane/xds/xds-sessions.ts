@@ -2,7 +2,7 @@ import { HostAddresses, selectOneAddress } from "../../../client/host-addresses.
 import type { ServiceAgent } from "../../../discovery/core/drain-state/drain-barrier.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { DiscoveryForFollowers, Follower } from "../../../discovery/follower.ts";
-import { compiledRulesOf } from "../../../discovery/view-rules.ts";
+import { compiledRulesOf, limitsForwarding } from "../../../discovery/view-rules.ts";
 import type { AgentView } from "../../../discovery/watch/agent-views.ts";
 import { parseResourceName } from "../../../routing/core/xds-resource-name.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
@@ -150,10 +150,10 @@ export class XdsSessions implements Follower {
     return this.#sendChanges(view);
   }
 
-  /** A service's guards are also part of the routes of every service that forwards or mirrors to it. */
+  /** A service's guards and rules are also part of the routes of every service that forwards or mirrors to it. */
   #sendGuardChanges(view: ServiceView): void {
     const { rules, revisions } = compiledRulesOf(view);
-    const guardRevisions = rules?.isGuarded ? revisions : "";
+    const guardRevisions = limitsForwarding(rules) ? revisions : "";
     if (guardRevisions === (this.#guardRevisions.get(view) ?? "")) return;
     this.#guardRevisions.set(view, guardRevisions);
     if (this.#streams.size === 0) return;

@@ -50,7 +50,8 @@ export const ROUTE_EXCEPTIONS: Readonly<
   Record<RouteException, Deviation & { readonly affects: Detector }>
 > = {
   "forwarded-rules": {
-    ignores: "the whole rule, for requests that another service's Route forwards",
+    effect:
+      "requests that another service's Route forwards fail if the rule selects other backends or redirects, and ignore the rule otherwise",
     affects: ({ caller, rule, rules }) =>
       caller.xds?.isForwarded === true && rule !== rules.fallback,
   },
