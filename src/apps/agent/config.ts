@@ -55,5 +55,5 @@ export function agentConfigFrom(input: AgentConfigInput): AgentConfig {
   };
   if (!isDefault("namespace")) return build({ called: all.namespace, registered: all.namespace });
   const served = [...all.instances, ...(joined ? [joined] : [])].map(({ service }) => service);
-  return configWithOpenNames(served, build);
+  return configWithOpenNames(served, input.env, build);
 }

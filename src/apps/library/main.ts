@@ -1,7 +1,7 @@
-import { certifiedServices } from "../../identity/mesh-identity.ts";
 import "./node-version.ts";
 import type { Server } from "node:http";
 import { hostname } from "node:os";
+import { callerServices } from "../../client/caller-services.ts";
 import { openEndpointFile } from "../../client/endpoint-file/endpoint-file.ts";
 import type { AgentSnapshotStore } from "../../client/last-known-good.ts";
 import { proberByKind } from "../../client/prober-by-kind.ts";
@@ -82,7 +82,7 @@ export const Mesh = {
     const joined = await openJoinedIdentity(given, ownLog, timeoutMs);
     let config = { ...given, controlPlane: joined?.controlPlane ?? given.controlPlane };
     try {
-      config = inOwnNamespace(config, certifiedServices(joined?.identity));
+      config = inOwnNamespace(config, callerServices(joined?.identity, config));
     } catch (error) {
       await joined?.stop();
       throw error;

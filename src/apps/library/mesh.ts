@@ -1,9 +1,9 @@
 import { EventEmitter } from "node:events";
 import type { Dispatcher } from "undici";
+import { callerServices } from "../../client/caller-services.ts";
 import type { ConnectionChange } from "../../client/connection-loop.ts";
 import type { DrainDependencies } from "../../client/drain-instance.ts";
 import type { RegistrationView } from "../../client/local-registration.ts";
-import { certifiedServices } from "../../identity/mesh-identity.ts";
 import { DataPlane } from "../../proxy/data-plane.ts";
 import type { ExchangeHandler } from "../../proxy/exchange.ts";
 import { splitServiceName } from "../../proxy/settings.ts";
@@ -171,7 +171,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
   ): Promise<Registration> {
     this.#mustBeOpen("register");
     const { namesIn, locality } = this.#config;
-    const certified = certifiedServices(this.#deps.identity);
+    const certified = callerServices(this.#deps.identity, this.#config);
     const namespace = namesIn ? registrationNamespace(certified) : this.#config.namespace;
     const { hostName } = this.#deps;
     const local = localInstanceFrom(options, { namespace, locality, hostName });

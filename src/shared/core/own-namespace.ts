@@ -6,6 +6,9 @@ import { parseSpiffeId } from "./spiffe-id.ts";
 /** The namespace of a caller that belongs to several. It is not a valid name, so no service can be found in it. */
 export const SEVERAL_NAMESPACES = "*";
 
+/** Stands for the service of a bearer token, which may be in any namespace. */
+export const UNNAMED_SERVICE = `${SEVERAL_NAMESPACES}/*` as ServiceKey;
+
 /** Returns the services among SPIFFE IDs. Operators, readers and replicas belong to no namespace. */
 export function servicesOfIds(ids: readonly string[]): ServiceKey[] {
   return ids.flatMap((id) => {
@@ -38,7 +41,9 @@ export function ownNamespace(
       ? splitServiceKey(name as ServiceKey).namespace
       : registrationNamespace(certified);
   const [ofIdentity, ofServices] = [certified.map(namespaceOf), served.map(namespaceOf)];
-  const isNarrower = served.length > 0 && ofServices.every((one) => ofIdentity.includes(one));
+  const isCovered = (namespace: string): boolean =>
+    ofIdentity.includes(namespace) || certified.includes(UNNAMED_SERVICE);
+  const isNarrower = served.length > 0 && ofServices.every(isCovered);
   const all = new Set([...ofServices, ...(isNarrower ? [] : ofIdentity)]);
   const [only = DEFAULT_NAMESPACE, other] = all;
   return other === undefined ? only : SEVERAL_NAMESPACES;
@@ -46,7 +51,7 @@ export function ownNamespace(
 
 /** @param fullName the name with the placeholder `NAMESPACE`, in the form that the caller must write */
 export function ambiguousNameMessage(name: string, fullName = `NAMESPACE/${name}`): string {
-  return `the name ${name} is ambiguous, because the caller belongs to several namespaces; write ${fullName}, or choose a namespace with --namespace or WEIR_NAMESPACE`;
+  return `the name ${name} is ambiguous, because the caller belongs to several namespaces, or has only a bearer token; write ${fullName}, or choose a namespace with --namespace or WEIR_NAMESPACE`;
 }
 
 /** Returns the namespace of a short name. @throws MeshError INVALID_ARGUMENT if the caller has several */

@@ -61,8 +61,7 @@ export function createTokenGetter(settings: TokenSettings, clock: Clock, log: Lo
   if (tokenFile === undefined && token === undefined) return () => undefined;
   const files = new ReloadingFiles({
     paths: tokenFile === undefined ? [] : [tokenFile],
-    // A configured file takes precedence over the variable.
-    read: () => readTokens(tokenFile === undefined ? { token } : { tokenFile })[0]?.token,
+    read: () => readClientToken(settings),
     clock,
     log,
   });
@@ -70,6 +69,11 @@ export function createTokenGetter(settings: TokenSettings, clock: Clock, log: Lo
     files.check();
     return files.value;
   };
+}
+
+/** Reads the token that a client sends. A configured file takes precedence over the variable. */
+export function readClientToken({ tokenFile, token }: TokenSettings): string | undefined {
+  return readTokens(tokenFile === undefined ? { token } : { tokenFile })[0]?.token;
 }
 
 function readTokens({ tokenFile, token }: TokenSettings, mayBeNone = false): NamedToken[] {

@@ -1,3 +1,4 @@
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
@@ -88,6 +89,28 @@ test("an agent of several namespaces refuses short names, even beside a path rou
   expect(await job.call("orders.staging.weir")).toBe("staging");
   for (const flags of [{ subscribe: "orders" }, { upstream: ["orders:8080"] }])
     await expect(agent(both, flags)).rejects.toThrow("belongs to several namespaces");
+});
+
+test("a caller with only a bearer token must name the namespace, unless it has a service", async () => {
+  const { cluster, address } = await twoEnvironments();
+  const token = await cluster.token("service", ["staging/job"], { bearer: true });
+  const [tokenFile, ca] = [join(scratchFolder(), "token"), join(scratchFolder(), "ca.pem")];
+  writeFileSync(tokenFile, token);
+  writeFileSync(ca, cluster.operator.trust().roots);
+  const access = { controlPlaneTokenFile: tokenFile, controlPlaneTls: { ca } };
+  const flags = { controlPlane: address, admin: ANY_PORT, listen: ANY_PORT };
+  const agent = await runAgent(
+    agentConfigFrom({ flags, env: {}, fileText: JSON.stringify(access) }),
+  );
+  onTestFinished(() => agent.stop());
+  const { port } = splitHostPort(agent.listenAddress);
+  const { body } = await sendRequestTo({ port }, { headers: { host: "orders.weir" } });
+  expect(body).toContain("write orders.NAMESPACE.weir");
+
+  const mesh = await aMesh(address, { token, tls: { ca } });
+  await expect(mesh.pick("orders")).rejects.toThrow("has only a bearer token");
+  await mesh.register({ service: "staging/job", port: await siteOf("job") });
+  await expect(mesh.pick("absent")).rejects.toThrow("staging/absent");
 });
 
 test("without an identity, the own service decides, and removing it by a reload changes nothing", async () => {

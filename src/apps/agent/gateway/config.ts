@@ -191,7 +191,7 @@ export function gatewayConfigFrom(input: AgentConfigInput): GatewayConfig {
   });
   if (placeOf(["namespace"]) !== "default") return build(settings.namespace);
   const served = settings.route?.includes("/") ? [settings.route] : [];
-  return configWithOpenNames(served, ({ called }) => build(called));
+  return configWithOpenNames(served, input.env, ({ called }) => build(called));
 }
 
 type Problem = readonly [isWrong: boolean, name: string, description: string];

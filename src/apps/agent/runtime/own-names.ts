@@ -1,7 +1,8 @@
 /** Resolves the short names in an agent's settings. Their namespace depends on the identity, which a join reveals later. */
 import { isDeepStrictEqual } from "node:util";
-import { certifiedServices, type MeshIdentity } from "../../../identity/mesh-identity.ts";
-import { DEFAULT_NAMESPACE, type ServiceKey } from "../../../shared/core/names.ts";
+import { callerServices } from "../../../client/caller-services.ts";
+import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
+import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
 import {
   ownNamespace,
   registrationNamespace,
@@ -37,6 +38,7 @@ const NAMED_FIELDS: readonly string[] = [
  */
 export function configWithOpenNames<Config extends ProxyConfig>(
   served: readonly string[],
+  env: Readonly<Record<string, string | undefined>>,
   build: (namespaces: OwnNamespaces) => Config,
 ): Config {
   const buildIn = (namespaces: OwnNamespaces): Config => {
@@ -50,7 +52,10 @@ export function configWithOpenNames<Config extends ProxyConfig>(
   const alone = ownNamespace([], served);
   const called = alone === SEVERAL_NAMESPACES ? DEFAULT_NAMESPACE : alone;
   const assumed = { called, registered: DEFAULT_NAMESPACE };
-  const namesFor = (certified: readonly ServiceKey[], running?: string): object => {
+  const first = buildIn(assumed);
+  const tokens = { tokenFile: first.controlPlaneTokenFile, token: env["WEIR_TOKEN"] || undefined };
+  const namesFor = (identity: MeshIdentity | undefined, running?: string): object => {
+    const certified = callerServices(identity, tokens);
     // A reload that removes instances must not give another meaning to the names of the remaining callers.
     const kept = served.length === 0 || running === SEVERAL_NAMESPACES ? running : undefined;
     const actual = {
@@ -61,7 +66,7 @@ export function configWithOpenNames<Config extends ProxyConfig>(
     const fields = Object.entries(buildIn(actual));
     return Object.fromEntries(fields.filter(([name]) => NAMED_FIELDS.includes(name)));
   };
-  return { ...buildIn(assumed), namesFor };
+  return { ...first, namesFor };
 }
 
 /**
@@ -74,5 +79,5 @@ export function withOwnNames<Config extends ProxyConfig>(
   identity: MeshIdentity | undefined,
   running?: ProxyConfig,
 ): Config {
-  return { ...config, ...namesFor?.(certifiedServices(identity), running?.namespace) } as Config;
+  return { ...config, ...namesFor?.(identity, running?.namespace) } as Config;
 }

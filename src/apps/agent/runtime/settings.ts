@@ -1,4 +1,5 @@
 import type { ControlPlaneDefaultFlag } from "../../../identity/identity-fields.ts";
+import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import type { DataPlaneConfig, WatchPlan } from "../../../proxy/settings.ts";
 import type { PathRoute } from "../../../routing/core/match.ts";
@@ -28,7 +29,9 @@ export interface ProxyConfig
   /** Every effective setting with its source, for `weir config`. */
   readonly sources: readonly SettingSource[];
   /** Returns the fields that change once the identity is known. `withOwnNames` applies and removes it. */
-  readonly namesFor?: ((certified: readonly ServiceKey[], running?: string) => object) | undefined;
+  readonly namesFor?:
+    | ((identity: MeshIdentity | undefined, running?: string) => object)
+    | undefined;
 }
 
 /** A proxy's desired state apart from its listeners. It can be sent to a worker process. */
