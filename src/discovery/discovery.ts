@@ -34,6 +34,8 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers, Repli
   readonly knowledge: ReplicaKnowledge;
   readonly absentCallers = new AbsentCallers();
   version = 0;
+  /** The last version that changed the resources of any service. */
+  resourcesVersion = 0;
   isSettled = false;
   isRestored = false;
   awaitsPeers = false;
@@ -302,8 +304,10 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers, Repli
     let isFollowed = false;
     for (const service of this.#staged) {
       const { view } = service;
-      const before = view.version;
+      const { version: before, resources } = view;
       service.commit(version, this.#toPublished, this.attachedTo);
+      if (view.resources !== resources || (resources && !view.exists))
+        this.resourcesVersion = version;
       this.#restarts.update(view, version);
       for (const follower of this.#followers) {
         if (follower.changed(view, before)) isFollowed = true;

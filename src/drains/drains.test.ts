@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import {
   aControlPlane,
   aRegisterInput,
@@ -116,6 +116,19 @@ describe("the drain of a subset's last instance", () => {
     },
   );
 
+  test("reads the Routes again only after a resource has changed", async () => {
+    route("gateway", { service: "orders", subset });
+    const agent = new TestAgent(plane, "agent").watch();
+    expect(await blockersAfterAck(agent)).toEqual(LAST);
+    const scans = vi.spyOn(plane.discovery, "views");
+    register("c");
+    expect(await blockersAfterAck(agent)).toEqual(LAST);
+    expect(scans).not.toHaveBeenCalled();
+    plane.discovery.attach("default/gateway" as ServiceKey, []);
+    plane.discovery.commit();
+    expect(await blockersAfterAck(agent)).toEqual([]);
+  });
+
   test("waits if the fallback's own Route selects none of its instances", async () => {
     route("orders", { subset }, spare);
     route("spare", { subset });
@@ -135,7 +148,7 @@ describe("the drain of a subset's last instance", () => {
   });
 });
 
-describe("a replacement with a loopback address that Weir chose", () => {
+describe("a replacement with a loopback address", () => {
   const machine = { machine: "aa", has: () => false };
   const [here, elsewhere] = ["127.0.0.1:4000", "192.0.2.3:4000"];
   const on = (tag: string) => ({ registrationId: withMachineTag("r", tag) as never });
@@ -187,6 +200,27 @@ describe("a replacement with a loopback address that Weir chose", () => {
     clock.advance(10_000);
     expect((await drain(0)).answer?.outcome).toBe("safe");
   });
+
+  test.each([
+    [here, "safe"],
+    [elsewhere, "deadline"],
+  ])(
+    "counts only for a reader of the whole namespace on its machine (%s)",
+    async (peer, outcome) => {
+      const lasting = { leaseMs: 300_000 };
+      register("a", { ...lasting, address: { kind: "ip", value: "192.0.2.2" } });
+      register("b", { ...lasting, ...on("aa") });
+      const reader = { kind: "eureka", caller: { name: "anonymous", peer } } as const;
+      const read = (): void => plane.access.registry.reading(reader, "default")();
+      read();
+      await drain(0);
+      clock.advance(80_000);
+      read();
+      expect((await drain(0)).answer?.outcome).toBe(outcome);
+      register("c", { address: { kind: "ip", value: "192.0.2.4" } });
+      expect((await drain(0)).answer?.outcome).toBe("safe");
+    },
+  );
 });
 
 describe("a drain", () => {

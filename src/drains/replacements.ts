@@ -5,7 +5,6 @@ import { withRegisteredWeight } from "../discovery/core/weighted-endpoint.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import { compiledRulesOf } from "../discovery/view-rules.ts";
 import { isInSubset } from "../routing/core/label-subset.ts";
-import { type LastResortUse, lastResortUsesOf } from "../routing/core/last-resort.ts";
 import { type Backend, backendsAndFallbacks } from "../routing/core/split.ts";
 import type { Endpoint } from "../shared/core/endpoint.ts";
 import { isThisMachine } from "../shared/core/loopback.ts";
@@ -99,22 +98,25 @@ export class Replacements {
   ): Successor[] | undefined {
     // Callers that ignore Routes need an instance of the service itself.
     const all = [successorIn(view, fits)];
-    for (const { subset, alternatives } of this.#usesOf(view)) {
-      if (!isInSubset(own.metadata, subset)) continue;
-      let found = successorIn(view, (one) => fits(one) && isInSubset(one.metadata, subset));
-      for (const other of alternatives) found ??= this.#successorAt(other, isReached);
-      all.push(found);
+    for (const uses of this.#currentRoutes().usesOf(view, own)) {
+      const subset = uses[0]?.subset;
+      const inSubset = successorIn(view, (one) => fits(one) && isInSubset(one.metadata, subset));
+      if (inSubset !== undefined) all.push(inSubset);
+      for (const { alternatives } of inSubset === undefined ? uses : []) {
+        let found: Successor | undefined;
+        for (const other of alternatives) found ??= this.#successorAt(other, isReached);
+        if (found === undefined) return undefined;
+        all.push(found);
+      }
     }
     return all.every((one) => one !== undefined) ? all : undefined;
   }
 
-  #usesOf(view: ServiceView): LastResortUse[] {
+  #currentRoutes(): ForwardingRoutes {
     const { discovery } = this.#options;
-    if (this.#routes?.version !== discovery.version) this.#routes = new ForwardingRoutes(discovery);
-    const routes = this.#routes;
-    return [compiledRulesOf(view).rules, ...routes.to(view.key)].flatMap((rules) =>
-      rules ? lastResortUsesOf(rules, view.key, routes.allowsFallbackServices(rules.service)) : [],
-    );
+    if (this.#routes?.version !== discovery.resourcesVersion)
+      this.#routes = new ForwardingRoutes(discovery);
+    return this.#routes;
   }
 
   /** Another service counts only if each of its rules has one of its own instances, whichever rule a request matches. */

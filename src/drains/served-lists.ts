@@ -48,7 +48,7 @@ export interface ServedListsOptions {
 
 type ByKind<Value> = Map<ReaderKind, Value>;
 
-/** The readers of one service at one place. */
+/** The readers of one service or namespace at one place. */
 interface Presence {
   openCount: number;
   cachedUntilMs: number;
@@ -65,6 +65,7 @@ export class ServedLists implements DrainCondition, Follower {
   /** The services that a Consul client with a mesh certificate has read. Its lists omit no instance for lack of an identity. */
   readonly #readWithIdentity = new WeakSet<ServiceView>();
   readonly #places = new WeakMap<ServiceView, Map<ReaderPlace, Presence>>();
+  readonly #placesOfNamespace = new Map<string, Map<ReaderPlace, Presence>>();
   readonly #firstAskedAtMs = new WeakMap<Endpoint, number>();
 
   constructor(options: ServedListsOptions) {
@@ -82,7 +83,7 @@ export class ServedLists implements DrainCondition, Follower {
     const isKnown = hasMeshCertificate(caller) && PROTOCOL_OF_READER[kind] === "Consul";
     const view = this.#options.discovery.find(target as ServiceKey);
     if (view !== undefined && isKnown) this.#readWithIdentity.add(view);
-    const presence = this.#presenceAt(view, place);
+    const presence = this.#presenceAt(view, target, place);
     presence.openCount++;
     const open = this.#open.get(target) ?? new Map<ReaderKind, number>();
     this.#open.set(target, open.set(kind, (open.get(kind) ?? 0) + 1));
@@ -98,16 +99,25 @@ export class ServedLists implements DrainCondition, Follower {
     };
   }
 
-  #presenceAt(view: ServiceView | undefined, place: ReaderPlace): Presence {
-    const places = (view && this.#places.get(view)) ?? new Map<ReaderPlace, Presence>();
+  #presenceAt(view: ServiceView | undefined, target: string, place: ReaderPlace): Presence {
+    const places =
+      (view ? this.#places.get(view) : this.#placesOfNamespace.get(target)) ??
+      new Map<ReaderPlace, Presence>();
+    if (view) this.#places.set(view, places);
+    else if (!target.includes("/")) this.#placesOfNamespace.set(target, places);
     const presence = places.get(place) ?? { openCount: 0, cachedUntilMs: 0 };
-    if (view !== undefined) this.#places.set(view, places.set(place, presence));
+    places.set(place, presence);
     return presence;
   }
 
   placesOf(view: ServiceView): ReaderPlace[] {
+    const all = [this.#places.get(view), this.#placesOfNamespace.get(view.namespace)];
+    return all.flatMap((places) => this.#present(places));
+  }
+
+  #present(places: ReadonlyMap<ReaderPlace, Presence> | undefined): ReaderPlace[] {
     const nowMs = this.#options.clock.nowMs();
-    return [...(this.#places.get(view) ?? [])]
+    return [...(places ?? [])]
       .filter(([, { openCount, cachedUntilMs }]) => openCount > 0 || nowMs < cachedUntilMs)
       .map(([place]) => place);
   }
@@ -170,6 +180,9 @@ export class ServedLists implements DrainCondition, Follower {
       kind === "resolve" ||
       (PROTOCOL_OF_READER[kind] === "Consul" && this.#readWithIdentity.has(view));
     const counted = [...kinds].filter((kind) => isListed || listsAll(kind));
+    // A reader of a whole namespace need not call this service, so it lacks nothing once the instance has left its list,
+    // unless the service continues without that reader.
+    const isCaller = target === view.key || this.#isWithheld(leaving);
     return counted.flatMap((kind): ListBlocker[] => {
       const isReplaced = leaving.isReplaced && (hasOther || listsAll(kind));
       const protocol = PROTOCOL_OF_READER[kind];
@@ -182,14 +195,22 @@ export class ServedLists implements DrainCondition, Follower {
         clock.nowMs() - history.lastAtMsBefore(outSince),
         this.#lostAgoMs(endpoint, kind),
       );
-      // A reader of a whole namespace need not call this service, so it lacks nothing once the instance has left its list.
-      const isNeeded = (target === view.key ? agoMs : listedAgoMs) < waitMs;
+      const isNeeded = (isCaller ? agoMs : listedAgoMs) < waitMs;
       // A last instance that is stopping does not wait for this cause, because that would only prolong the outage.
       if (!isReplaced && isNeeded) return [{ id, cause: "list-without-replacement", protocol }];
       if (listedAgoMs < waitMs)
         return [{ id, cause: "list-cached", protocol, agoMs: listedAgoMs, waitMs }];
       return [{ id, cause: "list-unverified", protocol, agoMs }];
     });
+  }
+
+  /** Whether a reader of the namespace got the instance, but gets none of the service's other usable instances. */
+  #isWithheld({ view, instanceId, isReplaced }: LeavingInstance): boolean {
+    const own = view.get(instanceId);
+    if (isReplaced || own === undefined || view.otherSince(instanceId) === undefined) return false;
+    return this.#present(this.#placesOfNamespace.get(view.namespace)).some(
+      ({ reaches }) => reaches(own) && view.usableSince(reaches) === undefined,
+    );
   }
 
   /** A replica that stops long after a drain began has known of the drain. Without this limit, a crash loop would block it. */
