@@ -189,6 +189,24 @@ describe("files written by earlier commits", () => {
     expect(checks).toMatchObject({ _node_maintenance: { Notes: "rewiring" } });
   });
 
+  test("a server restores a Eureka registration of release 0.4, whose native field has three elements", async () => {
+    const folder = copyFixturesToFolder("719327a3f-eureka/snapshot");
+    const store = openRegistryStore(folder);
+    const native = store.load().records[0]?.instance.native ?? "";
+    await store.close();
+    expect(JSON.parse(native.slice("eureka:".length))).toHaveLength(3);
+
+    const eureka = `127.0.0.1:${await freePort()}`;
+    const ports = ["--admin", "127.0.0.1:0", "--eureka", eureka];
+    await server(folder, "--replica-id", "one", ...ports).line(/the control plane is up/);
+    const url = `http://${eureka}/eureka/apps/BILLING/billing-1`;
+    const instance = await waitUntil("the instance is served", async () => {
+      const response = await fetch(url, { headers: { accept: "application/json" } });
+      return response.ok && response.json();
+    });
+    expect(instance).toMatchObject({ instance: contents.EUREKA_INSTANCE });
+  });
+
   test.each([["4259898/consul", "4259898/snapshot"], ["cce5ef6/journal-00000001.log"]])(
     "a server restores Consul services and checks from %s",
     async (...files) => {
