@@ -4,7 +4,7 @@ import { addressesOverlap, type HostPort, joinHostPort, splitHostPort } from "..
 import { errorCodeAndMessage } from "../network/error-text.ts";
 import type { AdmissionQueues } from "./admission.ts";
 import type { BindOptions } from "./listener.ts";
-import { checkPortNotReserved, reservePort } from "./port-reservation.ts";
+import { reservePort, whileReserved } from "./port-reservation.ts";
 
 /** Only Linux spreads connections over the sockets that share a port. */
 export const CAN_SHARE_PORTS = process.platform === "linux";
@@ -191,14 +191,14 @@ async function bind(
   { takeOver, inherits, mayMove }: BindOptions,
 ): Promise<Server> {
   try {
-    // First binds without port sharing, because sharing would hide that another program uses the port.
-    if (!takeOver && !inherits && CAN_SHARE_PORTS && address.port !== 0) {
+    if (takeOver || inherits || !CAN_SHARE_PORTS || address.port === 0)
+      return await open(server, address, CAN_SHARE_PORTS);
+    return await whileReserved(address, async (resolved) => {
+      // First binds without port sharing, because sharing would hide that another program uses the port.
       const probe = createServer((socket) => socket.destroy());
-      const bound = addressOf(await open(probe, address, false));
-      await once(probe.close(), "close");
-      await checkPortNotReserved(bound);
-    }
-    return await open(server, address, CAN_SHARE_PORTS);
+      await once((await open(probe, resolved, false)).close(), "close");
+      return open(server, resolved, true);
+    });
   } catch (error) {
     if (!mayMove || errorCodeAndMessage(error).code !== "EADDRINUSE") throw error;
     return open(server, { ...address, port: 0 }, CAN_SHARE_PORTS);

@@ -6,7 +6,7 @@ import { splitHostPort } from "../../../src/shared/core/host-port.ts";
 import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import { CAN_SHARE_PORTS } from "../../../src/shared/listener/bound-port.ts";
 import { listen } from "../../../src/shared/listener/listen.ts";
-import { freeAddress } from "../../support/harness/free-port.ts";
+import { freeAddress, freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 
 const BURST = 80;
@@ -58,6 +58,40 @@ test.runIf(CAN_SHARE_PORTS)(
     await new Promise((resolve) => process.nextTick(resolve));
     await former.stop();
     await waitUntil(() => expect(accepted).toEqual({ former: 0, next: BURST }));
+  },
+);
+
+test.runIf(CAN_SHARE_PORTS).each([
+  ["127.0.0.1", "127.0.0.1"],
+  ["0.0.0.0", "127.0.0.1"],
+  ["127.0.0.1", "0.0.0.0"],
+])("listeners that start together on %s and %s never share a port", async (...hosts) => {
+  const port = { name: "requests", flag: "--listen", mayMove: true };
+  // The second listener starts at each step of the first one's bind.
+  for (let turns = 0; turns < 12; turns++) {
+    const wanted = await freePort();
+    const listeners = await Promise.all(
+      hosts.map(async (host, index) => {
+        for (let turn = 0; turn < index * turns; turn++) await nextTurn();
+        return listen(`${host}:${wanted}`, port, (socket) => socket.destroy());
+      }),
+    );
+    const owners = listeners.filter(({ address }) => splitHostPort(address).port === wanted);
+    await Promise.all(listeners.map((one) => one.stop()));
+    // Overlapping addresses that are reserved at the same moment both give way.
+    expect(hosts[0] === hosts[1] ? [1] : [0, 1]).toContain(owners.length);
+  }
+});
+
+test.runIf(CAN_SHARE_PORTS)(
+  "a listener on all addresses cannot take the port of a suspended listener",
+  async () => {
+    const port = { name: "requests", flag: "--listen" };
+    const suspended = await listen(await freeAddress(), port, (socket) => socket.destroy());
+    onTestFinished(() => suspended.stop());
+    await suspended.setAccepting(false);
+    const everywhere = suspended.address.replace("127.0.0.1", "0.0.0.0");
+    await expect(listen(everywhere, port, (socket) => socket.destroy())).rejects.toThrow("in use");
   },
 );
 
