@@ -1218,7 +1218,7 @@ type RevokeResponse struct {
 	// mistyped.
 	Ids []string `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`
 	// The valid tokens that the revoked identity joined with, or created directly or through other identities. These
-	// tokens are revoked only if `all` is set.
+	// tokens are revoked only if `all` is set. The list omits `deleted_tokens`.
 	Tokens []*TokenView `protobuf:"bytes,3,rep,name=tokens,proto3" json:"tokens,omitempty"`
 	// The machines and users that joined with a token that the revoked identity created. These machines and users are
 	// revoked only if `RevokeRequest.all` is set.
@@ -1226,6 +1226,9 @@ type RevokeResponse struct {
 	// The number of holder records that were dropped because the list was full. The oldest service records are dropped
 	// first.
 	UnlistedCount uint32 `protobuf:"varint,5,opt,name=unlisted_count,json=unlistedCount,proto3" json:"unlisted_count,omitempty"`
+	// The tokens that the revoked identity created itself, which the call deletes. Machines and users that have joined
+	// with them keep their access. If `all` is set, this list is empty, and the tokens are in `tokens`.
+	DeletedTokens []*TokenView `protobuf:"bytes,6,rep,name=deleted_tokens,json=deletedTokens,proto3" json:"deleted_tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1293,6 +1296,13 @@ func (x *RevokeResponse) GetUnlistedCount() uint32 {
 		return x.UnlistedCount
 	}
 	return 0
+}
+
+func (x *RevokeResponse) GetDeletedTokens() []*TokenView {
+	if x != nil {
+		return x.DeletedTokens
+	}
+	return nil
 }
 
 // A certificate holder that has joined the mesh and has not been revoked.
@@ -2288,14 +2298,15 @@ const file_weir_v1_identity_proto_rawDesc = "" +
 	"\rRevokeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03all\x18\x02 \x01(\bR\x03all\x12#\n" +
-	"\rvalidate_only\x18\x03 \x01(\bR\fvalidateOnly\"\xc5\x01\n" +
+	"\rvalidate_only\x18\x03 \x01(\bR\fvalidateOnly\"\x80\x02\n" +
 	"\x0eRevokeResponse\x12\x1f\n" +
 	"\vreplica_ids\x18\x01 \x03(\tR\n" +
 	"replicaIds\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\tR\x03ids\x12*\n" +
 	"\x06tokens\x18\x03 \x03(\v2\x12.weir.v1.TokenViewR\x06tokens\x12-\n" +
 	"\aholders\x18\x04 \x03(\v2\x13.weir.v1.HolderViewR\aholders\x12%\n" +
-	"\x0eunlisted_count\x18\x05 \x01(\rR\runlistedCount\"\xa8\x01\n" +
+	"\x0eunlisted_count\x18\x05 \x01(\rR\runlistedCount\x129\n" +
+	"\x0edeleted_tokens\x18\x06 \x03(\v2\x12.weir.v1.TokenViewR\rdeletedTokens\"\xa8\x01\n" +
 	"\n" +
 	"HolderView\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\tR\x06holder\x12\x10\n" +
@@ -2430,47 +2441,48 @@ var file_weir_v1_identity_proto_depIdxs = []int32{
 	11, // 6: weir.v1.CreateTokenResponse.view:type_name -> weir.v1.TokenView
 	11, // 7: weir.v1.RevokeResponse.tokens:type_name -> weir.v1.TokenView
 	18, // 8: weir.v1.RevokeResponse.holders:type_name -> weir.v1.HolderView
-	34, // 9: weir.v1.HolderView.join_time:type_name -> google.protobuf.Timestamp
-	18, // 10: weir.v1.ListHoldersResponse.holders:type_name -> weir.v1.HolderView
-	34, // 11: weir.v1.RootView.expire_time:type_name -> google.protobuf.Timestamp
-	34, // 12: weir.v1.RootView.state_end_time:type_name -> google.protobuf.Timestamp
-	1,  // 13: weir.v1.GetAuthorityResponse.trust:type_name -> weir.v1.MeshTrust
-	26, // 14: weir.v1.GetAuthorityResponse.roots:type_name -> weir.v1.RootView
-	27, // 15: weir.v1.GetAuthorityResponse.replicas:type_name -> weir.v1.AuthorityReplica
-	11, // 16: weir.v1.GetAuthorityResponse.tokens:type_name -> weir.v1.TokenView
-	30, // 17: weir.v1.PodReadiness.placement:type_name -> weir.v1.PodPlacement
-	33, // 18: weir.v1.PodPlacement.labels:type_name -> weir.v1.PodPlacement.LabelsEntry
-	29, // 19: weir.v1.GetPodReadinessRequest.known:type_name -> weir.v1.PodReadiness
-	29, // 20: weir.v1.GetPodReadinessResponse.readiness:type_name -> weir.v1.PodReadiness
-	3,  // 21: weir.v1.IdentityService.GetRoots:input_type -> weir.v1.GetRootsRequest
-	5,  // 22: weir.v1.IdentityService.Join:input_type -> weir.v1.JoinRequest
-	7,  // 23: weir.v1.IdentityService.RenewCertificates:input_type -> weir.v1.RenewCertificatesRequest
-	9,  // 24: weir.v1.IdentityService.GetTrust:input_type -> weir.v1.GetTrustRequest
-	31, // 25: weir.v1.IdentityService.GetPodReadiness:input_type -> weir.v1.GetPodReadinessRequest
-	12, // 26: weir.v1.IdentityService.CreateToken:input_type -> weir.v1.CreateTokenRequest
-	14, // 27: weir.v1.IdentityService.DeleteToken:input_type -> weir.v1.DeleteTokenRequest
-	16, // 28: weir.v1.IdentityService.Revoke:input_type -> weir.v1.RevokeRequest
-	19, // 29: weir.v1.IdentityService.ListHolders:input_type -> weir.v1.ListHoldersRequest
-	21, // 30: weir.v1.IdentityService.Rotate:input_type -> weir.v1.RotateRequest
-	23, // 31: weir.v1.IdentityService.SetMode:input_type -> weir.v1.SetModeRequest
-	25, // 32: weir.v1.IdentityService.GetAuthority:input_type -> weir.v1.GetAuthorityRequest
-	4,  // 33: weir.v1.IdentityService.GetRoots:output_type -> weir.v1.GetRootsResponse
-	6,  // 34: weir.v1.IdentityService.Join:output_type -> weir.v1.JoinResponse
-	8,  // 35: weir.v1.IdentityService.RenewCertificates:output_type -> weir.v1.RenewCertificatesResponse
-	10, // 36: weir.v1.IdentityService.GetTrust:output_type -> weir.v1.GetTrustResponse
-	32, // 37: weir.v1.IdentityService.GetPodReadiness:output_type -> weir.v1.GetPodReadinessResponse
-	13, // 38: weir.v1.IdentityService.CreateToken:output_type -> weir.v1.CreateTokenResponse
-	15, // 39: weir.v1.IdentityService.DeleteToken:output_type -> weir.v1.DeleteTokenResponse
-	17, // 40: weir.v1.IdentityService.Revoke:output_type -> weir.v1.RevokeResponse
-	20, // 41: weir.v1.IdentityService.ListHolders:output_type -> weir.v1.ListHoldersResponse
-	22, // 42: weir.v1.IdentityService.Rotate:output_type -> weir.v1.RotateResponse
-	24, // 43: weir.v1.IdentityService.SetMode:output_type -> weir.v1.SetModeResponse
-	28, // 44: weir.v1.IdentityService.GetAuthority:output_type -> weir.v1.GetAuthorityResponse
-	33, // [33:45] is the sub-list for method output_type
-	21, // [21:33] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	11, // 9: weir.v1.RevokeResponse.deleted_tokens:type_name -> weir.v1.TokenView
+	34, // 10: weir.v1.HolderView.join_time:type_name -> google.protobuf.Timestamp
+	18, // 11: weir.v1.ListHoldersResponse.holders:type_name -> weir.v1.HolderView
+	34, // 12: weir.v1.RootView.expire_time:type_name -> google.protobuf.Timestamp
+	34, // 13: weir.v1.RootView.state_end_time:type_name -> google.protobuf.Timestamp
+	1,  // 14: weir.v1.GetAuthorityResponse.trust:type_name -> weir.v1.MeshTrust
+	26, // 15: weir.v1.GetAuthorityResponse.roots:type_name -> weir.v1.RootView
+	27, // 16: weir.v1.GetAuthorityResponse.replicas:type_name -> weir.v1.AuthorityReplica
+	11, // 17: weir.v1.GetAuthorityResponse.tokens:type_name -> weir.v1.TokenView
+	30, // 18: weir.v1.PodReadiness.placement:type_name -> weir.v1.PodPlacement
+	33, // 19: weir.v1.PodPlacement.labels:type_name -> weir.v1.PodPlacement.LabelsEntry
+	29, // 20: weir.v1.GetPodReadinessRequest.known:type_name -> weir.v1.PodReadiness
+	29, // 21: weir.v1.GetPodReadinessResponse.readiness:type_name -> weir.v1.PodReadiness
+	3,  // 22: weir.v1.IdentityService.GetRoots:input_type -> weir.v1.GetRootsRequest
+	5,  // 23: weir.v1.IdentityService.Join:input_type -> weir.v1.JoinRequest
+	7,  // 24: weir.v1.IdentityService.RenewCertificates:input_type -> weir.v1.RenewCertificatesRequest
+	9,  // 25: weir.v1.IdentityService.GetTrust:input_type -> weir.v1.GetTrustRequest
+	31, // 26: weir.v1.IdentityService.GetPodReadiness:input_type -> weir.v1.GetPodReadinessRequest
+	12, // 27: weir.v1.IdentityService.CreateToken:input_type -> weir.v1.CreateTokenRequest
+	14, // 28: weir.v1.IdentityService.DeleteToken:input_type -> weir.v1.DeleteTokenRequest
+	16, // 29: weir.v1.IdentityService.Revoke:input_type -> weir.v1.RevokeRequest
+	19, // 30: weir.v1.IdentityService.ListHolders:input_type -> weir.v1.ListHoldersRequest
+	21, // 31: weir.v1.IdentityService.Rotate:input_type -> weir.v1.RotateRequest
+	23, // 32: weir.v1.IdentityService.SetMode:input_type -> weir.v1.SetModeRequest
+	25, // 33: weir.v1.IdentityService.GetAuthority:input_type -> weir.v1.GetAuthorityRequest
+	4,  // 34: weir.v1.IdentityService.GetRoots:output_type -> weir.v1.GetRootsResponse
+	6,  // 35: weir.v1.IdentityService.Join:output_type -> weir.v1.JoinResponse
+	8,  // 36: weir.v1.IdentityService.RenewCertificates:output_type -> weir.v1.RenewCertificatesResponse
+	10, // 37: weir.v1.IdentityService.GetTrust:output_type -> weir.v1.GetTrustResponse
+	32, // 38: weir.v1.IdentityService.GetPodReadiness:output_type -> weir.v1.GetPodReadinessResponse
+	13, // 39: weir.v1.IdentityService.CreateToken:output_type -> weir.v1.CreateTokenResponse
+	15, // 40: weir.v1.IdentityService.DeleteToken:output_type -> weir.v1.DeleteTokenResponse
+	17, // 41: weir.v1.IdentityService.Revoke:output_type -> weir.v1.RevokeResponse
+	20, // 42: weir.v1.IdentityService.ListHolders:output_type -> weir.v1.ListHoldersResponse
+	22, // 43: weir.v1.IdentityService.Rotate:output_type -> weir.v1.RotateResponse
+	24, // 44: weir.v1.IdentityService.SetMode:output_type -> weir.v1.SetModeResponse
+	28, // 45: weir.v1.IdentityService.GetAuthority:output_type -> weir.v1.GetAuthorityResponse
+	34, // [34:46] is the sub-list for method output_type
+	22, // [22:34] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_identity_proto_init() }

@@ -195,18 +195,20 @@ class RevokeRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ..., all: bool = ..., validate_only: bool = ...) -> None: ...
 
 class RevokeResponse(_message.Message):
-    __slots__ = ("replica_ids", "ids", "tokens", "holders", "unlisted_count")
+    __slots__ = ("replica_ids", "ids", "tokens", "holders", "unlisted_count", "deleted_tokens")
     REPLICA_IDS_FIELD_NUMBER: _ClassVar[int]
     IDS_FIELD_NUMBER: _ClassVar[int]
     TOKENS_FIELD_NUMBER: _ClassVar[int]
     HOLDERS_FIELD_NUMBER: _ClassVar[int]
     UNLISTED_COUNT_FIELD_NUMBER: _ClassVar[int]
+    DELETED_TOKENS_FIELD_NUMBER: _ClassVar[int]
     replica_ids: _containers.RepeatedScalarFieldContainer[str]
     ids: _containers.RepeatedScalarFieldContainer[str]
     tokens: _containers.RepeatedCompositeFieldContainer[TokenView]
     holders: _containers.RepeatedCompositeFieldContainer[HolderView]
     unlisted_count: int
-    def __init__(self, replica_ids: _Optional[_Iterable[str]] = ..., ids: _Optional[_Iterable[str]] = ..., tokens: _Optional[_Iterable[_Union[TokenView, _Mapping]]] = ..., holders: _Optional[_Iterable[_Union[HolderView, _Mapping]]] = ..., unlisted_count: _Optional[int] = ...) -> None: ...
+    deleted_tokens: _containers.RepeatedCompositeFieldContainer[TokenView]
+    def __init__(self, replica_ids: _Optional[_Iterable[str]] = ..., ids: _Optional[_Iterable[str]] = ..., tokens: _Optional[_Iterable[_Union[TokenView, _Mapping]]] = ..., holders: _Optional[_Iterable[_Union[HolderView, _Mapping]]] = ..., unlisted_count: _Optional[int] = ..., deleted_tokens: _Optional[_Iterable[_Union[TokenView, _Mapping]]] = ...) -> None: ...
 
 class HolderView(_message.Message):
     __slots__ = ("holder", "ids", "machine", "join_time", "created_by")

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { RevokeResponse } from "../../../gen/weir/v1/identity.ts";
+import type { RevokeResponse, TokenView } from "../../../gen/weir/v1/identity.ts";
 import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
@@ -14,7 +14,7 @@ interface RevokeOptions extends ConnectionOptions {
 export function defineRevoke(command: Command, context: CliContext): void {
   addClientOptions(
     command.description(
-      "revoke the credentials of a person, service or machine, or all credentials obtained with a token",
+      "revoke the credentials of a person, service or machine, or all credentials obtained with a token, and delete the tokens that they created",
     ),
   )
     .argument(
@@ -23,7 +23,7 @@ export function defineRevoke(command: Command, context: CliContext): void {
     )
     .option(
       "--all",
-      "also revoke the tokens that the revoked identity joined with or created, and all credentials obtained with the created tokens",
+      "also delete the token that the revoked identity joined with, and revoke all credentials that stem from the tokens it created",
     )
     .option("--dry-run", "show what would be revoked, without changing anything")
     .action((name: string, options: RevokeOptions) => revoke(context, name, options));
@@ -40,20 +40,27 @@ async function revoke(context: CliContext, name: string, options: RevokeOptions)
   const done = `${name} ${dryRun ? "would be" : "is"} revoked${ids.length > 0 ? `: ${ids.join(", ")}` : ""}`;
   if (options.output === "json") printJson(context, { revoked: name, ...response, all, dryRun });
   else context.terminal.out(`${printable(done)}\n`);
-  for (const line of [...restLines(name, response, options), ...warnings(name, response)])
+  const ended = endedLines(response.deletedTokens.map(tokenLine), options);
+  for (const line of [...ended, ...restLines(name, response, options), ...warnings(name, response)])
     context.terminal.say(printable(line));
+}
+
+function tokenLine({ id, role, names, bearer, uses, used, createdBy }: TokenView): string {
+  const left = bearer ? "bearer" : `${uses - used} of ${uses} uses left`;
+  return `  token ${id} for ${[role, ...names].join(" ")}, ${left}, made by ${createdBy}`;
+}
+
+function endedLines(lines: readonly string[], { dryRun }: RevokeOptions): string[] {
+  return lines.length === 0 ? [] : [dryRun ? "and with it:" : "ended with it:", ...lines];
 }
 
 function restLines(name: string, { tokens, holders }: RevokeResponse, options: RevokeOptions) {
   const lines = [
-    ...tokens.map(({ id, role, names, bearer, uses, used, createdBy }) => {
-      const left = bearer ? "bearer" : `${uses - used} of ${uses} uses left`;
-      return `  token ${id} for ${[role, ...names].join(" ")}, ${left}, made by ${createdBy}`;
-    }),
+    ...tokens.map(tokenLine),
     ...holders.map(({ holder, ids }) => `  holder ${holder}: ${ids.join(", ")}`),
   ];
   if (lines.length === 0) return [];
-  if (options.all) return [options.dryRun ? "and with it:" : "ended with it:", ...lines];
+  if (options.all) return endedLines(lines, options);
   return [
     "warning: the revoked identity joined with or has issued these credentials, and they still work:",
     ...lines,

@@ -279,7 +279,7 @@ export interface RevokeResponse {
   ids: string[];
   /**
    * The valid tokens that the revoked identity joined with, or created directly or through other identities. These
-   * tokens are revoked only if `all` is set.
+   * tokens are revoked only if `all` is set. The list omits `deleted_tokens`.
    */
   tokens: TokenView[];
   /**
@@ -292,6 +292,11 @@ export interface RevokeResponse {
    * first.
    */
   unlistedCount: number;
+  /**
+   * The tokens that the revoked identity created itself, which the call deletes. Machines and users that have joined
+   * with them keep their access. If `all` is set, this list is empty, and the tokens are in `tokens`.
+   */
+  deletedTokens: TokenView[];
 }
 
 /** A certificate holder that has joined the mesh and has not been revoked. */
@@ -1748,7 +1753,7 @@ export const RevokeRequest: MessageFns<RevokeRequest> = {
 };
 
 function createBaseRevokeResponse(): RevokeResponse {
-  return { replicaIds: [], ids: [], tokens: [], holders: [], unlistedCount: 0 };
+  return { replicaIds: [], ids: [], tokens: [], holders: [], unlistedCount: 0, deletedTokens: [] };
 }
 
 export const RevokeResponse: MessageFns<RevokeResponse> = {
@@ -1767,6 +1772,9 @@ export const RevokeResponse: MessageFns<RevokeResponse> = {
     }
     if (message.unlistedCount !== 0) {
       writer.uint32(40).uint32(message.unlistedCount);
+    }
+    for (const v of message.deletedTokens) {
+      TokenView.encode(v!, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -1822,6 +1830,14 @@ export const RevokeResponse: MessageFns<RevokeResponse> = {
             }
 
             message.unlistedCount = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.deletedTokens.push(TokenView.decode(reader, reader.uint32()));
             continue;
           }
         }

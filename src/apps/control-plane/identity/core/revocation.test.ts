@@ -80,6 +80,25 @@ test("a revocation with `all` also removes the related tokens and holders, and n
   expect(left("machine/d1", true)).toBe("a0,c0,d0 a,c");
 });
 
+test.each([
+  ["operator/ann", "c,d,g"],
+  [holder("a"), "c,d,g"],
+  ["machine/a0", "c,d,g"],
+  ["operator/eve", "d,e,f"],
+  ["machine/e0", "c,d,e,f,g"],
+])("revoking %s ends the tokens that it created itself, but not their holders", (name, left) => {
+  let before = issued(mesh(), "e", holder("a"), { names: ["shop/web"], uses: 500 }, 1);
+  before = issued(before, "f", holder("a"), { role: "reader", names: ["x"], isBearer: true });
+  before = issued(before, "g", holder("c"), {});
+  const plan = planRevocation(before, name, 0);
+  const after = withRevocation(before, plan, false, 0);
+  const letters = after.tokens.map((one) => one.id[0]).filter((one) => one !== "a");
+  expect(letters.join()).toBe(left);
+  expect(after.revoked.map((one) => one.name)).toEqual(plan.names);
+  const later = planRevocation(after, name, 0);
+  expect([later.holders, later.created]).toEqual([plan.holders, []]);
+});
+
 test("the tokens that a member created can still be revoked after the member was revoked", () => {
   const first = trimHolders(
     withRevocation(mesh(), planRevocation(mesh(), "operator/ann", 0), false, 0),

@@ -10,14 +10,16 @@ import { idsOfHolder, isUsedUp, spiffeIdsOfGrant } from "./tokens.ts";
 const HOLDER = /^(k8s-)?[0-9a-f]{10}(\.[0-9a-f]{16})?$/;
 const NAMED = /^(operator|reader|replica|service|machine)\/([\w./-]{1,255})$/;
 
-/** The targets of a revocation, and the related credentials that would stay valid. */
+/** The targets of a revocation, and the related credentials. */
 export interface RevocationPlan {
   /** The holders and token ids to revoke. */
   readonly names: readonly string[];
   /** The SPIFFE IDs of the targets, where known. */
   readonly ids: readonly string[];
-  /** Still-valid tokens that the targets joined with or created. */
+  /** Still-valid tokens that the targets joined with, or created directly or through other identities. */
   readonly tokens: readonly TokenRecord[];
+  /** Those of `tokens` that the targets created themselves. They end with every revocation. */
+  readonly created: readonly TokenRecord[];
   /** The holders that joined with a token created by a revocation target. */
   readonly holders: readonly Holder[];
   /** The ids of the join tokens that a revocation target created and that someone has already used to join. */
@@ -40,7 +42,7 @@ export function planRevocation(authority: Authority, name: string, nowMs: number
   const found = known.flatMap((one) => spiffeIdsOfGrant(authority.trustDomain, one));
   const ids = [...new Set(found.length > 0 ? found : idsOfHolder(authority, name))];
   // Holders may share a name, so match the creator by name only for an operator, or if no creator chain exists.
-  const isIssued = ({ createdBy, makers }: TokenRecord | Holder): boolean =>
+  const isIssued = ({ createdBy, makers }: Pick<TokenRecord, "createdBy" | "makers">): boolean =>
     makers?.some(isMeant) === true ||
     ((makers === undefined || kind === "operator") && ids.includes(createdBy));
   const others = authority.tokens.filter(({ id }) => !isMeant(id));
@@ -50,7 +52,11 @@ export function planRevocation(authority: Authority, name: string, nowMs: number
     .filter((one) => one.expiresAtMs > nowMs && !isUsedUp(one))
     .filter((one) => isIssued(one) || revoked.map(tokenIdOf).includes(one.id));
   const issued = [...new Set([...used, ...holders.map(({ holder }) => tokenIdOf(holder))])];
-  return { names: revoked, ids, tokens, holders, issued };
+  // The chain ends with the creator. An identity that joined earlier keeps its access, and so do its own tokens.
+  const created = tokens.filter(({ createdBy, makers }) =>
+    isIssued({ createdBy, ...(makers && { makers: makers.slice(-1) }) }),
+  );
+  return { names: revoked, ids, tokens, created, holders, issued };
 }
 
 function namesFor(authority: Authority, kind: string, name: string): string[] {
@@ -73,16 +79,19 @@ function tokenIdOf(holder: string): string {
   return holder.split(".")[0] ?? "";
 }
 
-/** @param isAll also invalidates the related tokens and their holders @throws MeshError */
+/** @param isAll also invalidates the other related tokens, and the holders @throws MeshError */
 export function withRevocation(
   authority: Authority,
-  { names, issued, tokens }: RevocationPlan,
+  { names, issued, tokens, created }: RevocationPlan,
   isAll: boolean,
   nowMs: number,
 ): Authority {
   let next = authority;
   for (const name of isAll ? [...names, ...issued] : names)
     next = withNameRevoked(next, name, nowMs);
-  const ended = tokens.map(({ id: name, expiresAtMs: untilMs }) => ({ name, untilMs }));
-  return isAll ? withTokensDeleted(next, ended) : next;
+  const ended = (isAll ? tokens : created).map(({ id: name, expiresAtMs: untilMs }) => ({
+    name,
+    untilMs,
+  }));
+  return ended.length > 0 ? withTokensDeleted(next, ended) : next;
 }

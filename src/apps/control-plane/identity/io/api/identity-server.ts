@@ -22,7 +22,7 @@ export interface IdentityServerOptions {
 }
 
 const NOT_INITIALISED =
-  "this replica has no certificate authority; run `weir init --state-dir FOLDER` for one replica and restart it, and start the others with --join";
+  "this replica has no certificate authority; run `weir init --state-dir FOLDER` for one replica and restart it, and start the others with a token in WEIR_JOIN";
 
 export function identityService(options: IdentityServerOptions): GrpcService {
   const ca = (): ClusterCa => {
@@ -92,7 +92,11 @@ function operatorHandlers(
         context,
         params.all ? `${action} and all that it issued` : action,
       );
-      return revocationToWire(ca(), await administration.revoke(params, context.principal));
+      return revocationToWire(
+        ca(),
+        await administration.revoke(params, context.principal),
+        params.all,
+      );
     }),
     listHolders: unaryHandler((_request, { principal }) => {
       guard.allowAll(principal, "inspect");

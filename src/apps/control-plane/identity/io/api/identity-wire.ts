@@ -78,14 +78,17 @@ export function holdersToWire({ shared }: ClusterCa): ListHoldersResponse {
 
 export function revocationToWire(
   { shared }: ClusterCa,
-  { ids, replicaIds, tokens, holders }: RevocationPlan & { readonly replicaIds: string[] },
+  { ids, replicaIds, tokens, created, holders }: RevocationPlan & { readonly replicaIds: string[] },
+  isAll: boolean,
 ): RevokeResponse {
   const { trustDomain, unlistedCount = 0 } = shared.current.authority;
+  const deleted = isAll ? [] : created;
   return {
     ids: [...ids],
     replicaIds,
     unlistedCount,
-    tokens: tokens.map(tokenToWire),
+    tokens: tokens.filter((one) => !deleted.includes(one)).map(tokenToWire),
+    deletedTokens: deleted.map(tokenToWire),
     holders: holders.map((one) => holderToWire(trustDomain, one)),
   };
 }
