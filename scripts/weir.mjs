@@ -46,6 +46,8 @@ function fail(sentence) {
 
 /** Runs the program with the project's own Node, as if it had been called directly. */
 function handOver(program) {
+  // The arguments may hold a secret. The child shows them in the process list, and masks the secrets.
+  process.title = "weir";
   const node = join(root, "node_modules", ".bin", "node");
   if (!existsSync(node)) setUp();
   const args = [

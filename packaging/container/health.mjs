@@ -7,7 +7,9 @@
 import { existsSync, readFileSync } from "node:fs";
 
 /** The command line of process 1; that of an init ends with the same words. */
-const words = readFileSync("/proc/1/cmdline", "utf8").split("\0");
+const parts = readFileSync("/proc/1/cmdline", "utf8").split("\0");
+// A process that has masked a secret in its arguments shows them as one text.
+const words = parts[1] ? parts : parts[0].split(" ");
 const role = words.find((word) => ["server", "agent", "dev"].includes(word)) ?? "server";
 
 function setting(flag, variable, fallback) {

@@ -2,7 +2,7 @@
 # machine renews its certificate and follows rotations of the CA. Run both as the same user:
 #
 #   weir token create --role reader --name prometheus
-#   weir agent --join TOKEN --workload-dir /run/weir
+#   WEIR_JOIN=TOKEN weir agent --workload-dir /run/weir
 #   prometheus --config.file packaging/prometheus/prometheus-secure.yml
 #
 # Name all replicas in both lists.

@@ -35,7 +35,7 @@ export const ACCESS_RULES: readonly DiagnosisRule[] = [
           violationIf((hasRules || isIsolated || mode === "strict") && unguardedCount > 0, () => ({
             subject: `${namespace}/${service}`,
             what: `The service has ${formatCountOf(unguardedCount, "instance")} without mutual TLS${unguardedInstances.length > 0 ? `: ${abbreviateList(unguardedInstances)}` : ""}.`,
-            fix: `weir token create --service ${namespace}/${service}    # then register the instances with weir agent --join TOKEN`,
+            fix: `weir token create --service ${namespace}/${service}    # then register the instances with WEIR_JOIN=TOKEN weir agent`,
           })),
       ),
   },
@@ -50,7 +50,7 @@ export const ACCESS_RULES: readonly DiagnosisRule[] = [
           violationIf((hasRules || isIsolated) && unconfirmedCount > 0, () => ({
             subject: `${namespace}/${service}`,
             what: `The service has ${formatCountOf(unconfirmedCount, "instance")} that may accept every caller: ${abbreviateList(unconfirmedInstances)}.`,
-            fix: "weir agent --join TOKEN --inbound auto ...    # let an agent terminate mutual TLS, or upgrade the agent or library that already does",
+            fix: "WEIR_JOIN=TOKEN weir agent --inbound auto ...    # let an agent terminate mutual TLS, or upgrade the agent or library that already does",
           })),
       ),
   },
@@ -86,7 +86,7 @@ export const ACCESS_RULES: readonly DiagnosisRule[] = [
         violationIf(isStrict && plaintextCount > 0, () => ({
           subject: `${namespace}/${service}`,
           what: `The service has ${formatCountOf(plaintextCount, "instance")} in plaintext: ${abbreviateList(plaintextInstances)}.`,
-          fix: `weir apply -f FILE    # set mode: permissive in the Access resource ${namespace}/${service}, or add an agent to the instances with weir agent --join or weir inject`,
+          fix: `weir apply -f FILE    # set mode: permissive in the Access resource ${namespace}/${service}, or add an agent to the instances with WEIR_JOIN=TOKEN weir agent or weir inject`,
         })),
       ),
   },

@@ -68,7 +68,7 @@ export const CLUSTER_RULES: readonly DiagnosisRule[] = [
       clonedReplicaIds.map((id) => ({
         subject: `replica ${id}`,
         what: "The cluster is in strict mode, and the CA has no key on record for this replica. The replica is a copy, or was just revoked.",
-        fix: "weir token create --role replica    # then stop the replica, empty its state directory, and start it with --join TOKEN",
+        fix: "weir token create --role replica    # then stop the replica, empty its state directory, and start it with WEIR_JOIN=TOKEN",
       })),
   },
   {

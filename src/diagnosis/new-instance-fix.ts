@@ -29,5 +29,5 @@ export function newInstanceFix(
   address = "HOST:PORT",
 ): string {
   if (!isStrict(facts, name)) return weirCommand(facts, `register ${name} ${address}${flags}`);
-  return `${weirCommand(facts, `token create --service ${name}`)}    # then start an instance with weir agent --join TOKEN${flags}`;
+  return `${weirCommand(facts, `token create --service ${name}`)}    # then start an instance with WEIR_JOIN=TOKEN weir agent${flags}`;
 }

@@ -18,7 +18,7 @@ function ownFix(id: string, facts: MeshFacts): string | undefined {
   if (fault !== undefined && (ABOUT_NATS.has(id) || id === "cluster-alone" || id === "member-dead"))
     return fault.fix;
   if (id === "cluster-alone")
-    return `${weirCommand(facts, "token create --role replica --uses 2")}    # then, on two more machines: weir server --join TOKEN`;
+    return `${weirCommand(facts, "token create --role replica --uses 2")}    # then, on two more machines: WEIR_JOIN=TOKEN weir server`;
   if (id === "jetstream-storage-full")
     return "df -h STATE_DIR    # on each replica's machine. NATS needs up to 512 MB in the state directory";
   if (!ABOUT_NATS.has(id)) return undefined;

@@ -113,7 +113,7 @@ export const REGION_RULES: readonly DiagnosisRule[] = [
         .map((one) => ({
           subject: shortNameOf(one),
           what: `The region ${name} cannot call ${one.unexportableCount} of ${formatCountOf(one.instanceCount + one.unexportableCount, "instance")}.`,
-          fix: `weir agent --join TOKEN --service ${shortNameOf(one)} --port PORT    # or upgrade the agent`,
+          fix: `WEIR_JOIN=TOKEN weir agent --service ${shortNameOf(one)} --port PORT    # or upgrade the agent`,
         })),
     ),
   },

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { dropNpxUnlessInNpm } from "./as-installed.ts";
 
 test.each([
-  [{ npm_execpath: "/npm" }, "  npx weir server"],
-  [{}, "  weir server"],
+  [{ npm_execpath: "/npm" }, "  WEIR_JOIN=TOKEN npx weir server"],
+  [{}, "  WEIR_JOIN=TOKEN weir server"],
 ])("with the environment %j, a suggested command is printed as %s", (env, line) => {
-  expect(dropNpxUnlessInNpm("  npx weir server", { env })).toBe(line);
+  expect(dropNpxUnlessInNpm("  WEIR_JOIN=TOKEN npx weir server", { env })).toBe(line);
 });

@@ -1,4 +1,5 @@
 import { accessSync, constants } from "node:fs";
+import { argumentsWithoutSecrets } from "../../shared/config/without-secrets.ts";
 import type { Environment } from "../../shared/core/environment.ts";
 import { FORWARDED_SIGNALS, JOB_CONTROL_SIGNALS, STOP_SIGNALS } from "../../shared/core/signals.ts";
 
@@ -6,6 +7,9 @@ const SHELL = "/bin/sh";
 
 /** Shells may drop variables with names such as `discovery.type`, so such variables are packed into this one. */
 const CARRIED = "WEIR_INIT_VARIABLES";
+
+/** The real arguments. The shell cannot change its command line, so that has them without secrets. */
+const ARGUMENTS = "WEIR_INIT_ARGUMENTS";
 
 const SIGNALS = ["SIGHUP", ...STOP_SIGNALS, ...FORWARDED_SIGNALS, ...JOB_CONTROL_SIGNALS];
 
@@ -29,15 +33,23 @@ export function ensureReaper(env: Environment): boolean {
   if (process.pid !== 1) return true;
   if (process.execve === undefined || !isExecutable(SHELL)) return false;
   const carried = Object.entries(env).filter(([name]) => !/^[A-Za-z_]\w*$/.test(name));
-  const command = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+  const shown = argumentsWithoutSecrets(process.argv.slice(1));
+  const command = [process.execPath, ...process.execArgv, ...shown];
   return process.execve(SHELL, ["sh", "-c", INIT, "weir-init", ...command], {
     ...env,
     [CARRIED]: JSON.stringify(Object.fromEntries(carried)),
+    [ARGUMENTS]: JSON.stringify(process.argv.slice(2)),
   });
 }
 
+/** The arguments of `weir` as they were before `ensureReaper`. */
+export function originalArguments({ [ARGUMENTS]: carried }: Environment): string[] {
+  return carried === undefined ? process.argv.slice(2) : (JSON.parse(carried) as string[]);
+}
+
 /** The environment as it was before `ensureReaper`. */
-export function originalEnvironment({ [CARRIED]: carried, ...env }: Environment): Environment {
+export function originalEnvironment(given: Environment): Environment {
+  const { [CARRIED]: carried, [ARGUMENTS]: _arguments, ...env } = given;
   return carried === undefined ? env : { ...env, ...(JSON.parse(carried) as Environment) };
 }
 

@@ -19,8 +19,9 @@ import { buildCommit, storedCommit } from "./build-commit.ts";
 import type { MethodCaller } from "./call/method-caller.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
-import { ensureReaper, originalEnvironment } from "./first-process.ts";
+import { ensureReaper, originalArguments, originalEnvironment } from "./first-process.ts";
 import { joinedServers } from "./identity/io/joined-servers.ts";
+import { hideSecretArguments } from "./process-title.ts";
 import { createProgramLoader } from "./programs/loadable-programs.ts";
 import { runCli } from "./programs/program.ts";
 import { createSystemdClient } from "./systemd/io/local-systemd.ts";
@@ -223,6 +224,8 @@ const context: CliContext = {
   agentPage,
 };
 
+hideSecretArguments();
+
 // A full log disk or a closed log pipe must not end a program that carries traffic.
 const isDaemon = ["server", "agent", "gateway", "dev"].includes(process.argv[2] ?? "");
 process.stderr.on("error", () => undefined);
@@ -265,7 +268,7 @@ const programs = createProgramLoader({
     ensureReaper: () => ensureReaper(process.env),
   },
 });
-process.exitCode = await runCli(process.argv.slice(2), context, programs);
+process.exitCode = await runCli(originalArguments(process.env), context, programs);
 // A stopped daemon's remaining timers must not delay its restart or the machine's shutdown.
 const isDone = isDaemon && !process.getActiveResourcesInfo().includes("TCPSocketWrap");
 setTimeout(() => process.exit(), isDone ? LINGER_MS / 10 : LINGER_MS).unref();

@@ -88,7 +88,7 @@ export const schema = z.object({
 });
 
 const NO_CA =
-  "--state-dir holds no CA; start with --join and a token of `weir token create --role replica`, restore a backup, or run `weir init` for a new cluster";
+  "--state-dir holds no CA; start with WEIR_JOIN set to a token of `weir token create --role replica`, restore a backup, or run `weir init` for a new cluster";
 
 export type ServerConfig = z.infer<typeof schema> & {
   /** Set if no setting names `stateDir` and no CA needs it, so that the server may start although it cannot write there. */

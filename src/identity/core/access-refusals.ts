@@ -23,7 +23,7 @@ export function whyStrictRefuses(
   const rule = isOverride ? `Access ${service} has mode: strict` : "the mesh is strict";
   return (
     `the caller at ${address} has no identity, and ${service} takes mutual TLS only (${rule}). ` +
-    `Call it through an agent that has joined (weir agent --join TOKEN), or set mode: permissive in Access ${service}`
+    `Call it through an agent that has joined (WEIR_JOIN=TOKEN weir agent), or set mode: permissive in Access ${service}`
   );
 }
 

@@ -26,7 +26,7 @@ export async function loadIdentity(source: IdentitySource): Promise<ManagedIdent
   const keep = (one: SavedIdentity) => new ManagedIdentity(one, { ...source, token });
   if (saved !== undefined && (token === undefined || stemsFrom(saved, token))) return keep(saved);
   if (token === undefined) {
-    const message = `${folder} holds no identity; get one with a token of \`weir token create\`: weir join TOKEN --identity ${folder}`;
+    const message = `${folder} holds no identity; get one with a token of \`weir token create\`: WEIR_JOIN=TOKEN weir join --identity ${folder}`;
     throw new MeshError("INVALID_ARGUMENT", message);
   }
   prepareIdentityFolder(folder);

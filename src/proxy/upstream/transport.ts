@@ -122,5 +122,5 @@ export class Transport {
 }
 
 export function plaintextRefusalText(service: ServiceKey, { id }: Endpoint): string {
-  return `endpoint ${id} takes no mutual TLS, and in strict mode no plaintext is sent; register it by an agent that has joined (weir agent --join TOKEN), or set mode: permissive in Access ${service}`;
+  return `endpoint ${id} takes no mutual TLS, and in strict mode no plaintext is sent; register it by an agent that has joined (WEIR_JOIN=TOKEN weir agent), or set mode: permissive in Access ${service}`;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { withoutSecrets } from "./without-secrets.ts";
+import { argumentsWithoutSecrets, withoutSecrets } from "./without-secrets.ts";
 
 test.each([
   ["127.0.0.1:7400", "127.0.0.1:7400"],
@@ -21,4 +21,20 @@ test.each([
   ],
 ])("the setting value %o is shown with secrets masked as %o", (value, shown) => {
   expect(withoutSecrets(value)).toEqual(shown);
+});
+
+test.each([
+  ["agent --join weir-join-1.abc.hunter2 --port 80", "agent --join weir-join-1.abc.*** --port 80"],
+  ["region join us weir-region-1.abc.hunter2", "region join us weir-region-1.abc.***"],
+  ["server --nats tls://weir:hunter2@a,tls://weir:hunter2@b", "server --nats tls://***@b"],
+  ["server --nats=weir:hunter2@a:4222", "server --nats=***@a:4222"],
+  ["agent --traces=https://me:hunter2@a/?key=hunter2", "agent --traces=https://***@a/?key=***"],
+  [
+    "call -H authorization:hunter2 -Hcookie:hunter2 a:1",
+    "call -H authorization:*** -Hcookie:*** a:1",
+  ],
+  ["server --nats nats://a:4222 --nats-user a@b", "server --nats nats://a:4222 --nats-user a@b"],
+  ["agent --upstream db@db-1:5432/tcp", "agent --upstream db@db-1:5432/tcp"],
+])("the process list shows the arguments %j as %j", (given, shown) => {
+  expect(argumentsWithoutSecrets(given.split(" ")).join(" ")).toBe(shown);
 });

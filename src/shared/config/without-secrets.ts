@@ -19,6 +19,25 @@ export function textWithoutSecrets(text: string): string {
     .replace(URL_SECRET, `$1${HIDDEN}`);
 }
 
+/** Matches a flag whose value can hold a secret in a form of its own, with the `=` that may join the two. */
+const FLAG_WITH_SECRET = /^(?:-H|--(?:header|nats)(?:=|$))/;
+
+/** Masks the secrets in the words of a command line. */
+export function argumentsWithoutSecrets(words: readonly string[]): string[] {
+  return words.map((word, index) => {
+    const before = words[index - 1] ?? "";
+    const [attached = ""] = FLAG_WITH_SECRET.exec(word) ?? [];
+    const flag = FLAG_WITH_SECRET.exec(before)?.[0] === before ? before : attached;
+    if (flag === "") return textWithoutSecrets(word);
+    const value = word.slice(attached.length);
+    // A NATS address needs no scheme, and any header can carry a credential.
+    const masked = flag.startsWith("--nats")
+      ? value.replace(/^(\w+:\/\/)?.*@/, `$1${HIDDEN}@`)
+      : value.replace(/:.*/s, `:${HIDDEN}`);
+    return attached + masked;
+  });
+}
+
 /**
  * Masks a setting's secrets. Users paste the output of `weir config` into reports, and an agent's admin port shows the
  * settings to every caller.

@@ -59,7 +59,7 @@ function meshPeerOf(
 }
 
 export const HOW_TO_JOIN_HINT =
-  "get an identity with a token of `weir token create`: `weir join TOKEN`, or `weir agent --join TOKEN`";
+  "get an identity with a token of `weir token create`: `WEIR_JOIN=TOKEN weir join`, or `WEIR_JOIN=TOKEN weir agent`";
 
 /** Returns a certificate's first URI (as used by SPIFFE), else its first DNS name, else its common name. */
 export function nameInCertificate(certificate: PeerCertificate | undefined): string | undefined {

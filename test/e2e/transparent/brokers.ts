@@ -32,7 +32,7 @@ END`;
 
 const rabbitmq = (): ServerUnderTest => ({
   service: "rabbitmq",
-  agents: ['weir agent --join "$TOKEN" --config rabbitmq.yaml'],
+  agents: ["WEIR_JOIN=$TOKEN weir agent --config rabbitmq.yaml"],
   client: documentedCommands("client", "rabbitmq"),
   install:
     appendToFileScript("rabbitmq.yaml", documentedCommands("settings", "rabbitmq")) +
@@ -134,7 +134,7 @@ const chatClient = (code: string, options = "") =>
 
 const socketIo = (): ServerUnderTest => ({
   service: "chat",
-  agents: ['weir agent --join "$TOKEN" --service chat --port 3000'],
+  agents: ["WEIR_JOIN=$TOKEN weir agent --service chat --port 3000"],
   client: "--upstream chat:3000",
   install: appendToFileScript("chat.cjs", CHAT),
   servers: ["127.0.0.1", "10.0.0.7"].map((ip) => `node chat.cjs ${ip}`),

@@ -113,7 +113,7 @@ export async function startEnvironment(stage: Stage) {
       const token = await run("token", `weir token create --service ${service} 2>/dev/null`);
       const agent = start(
         `agent-${id}`,
-        `TOKEN=${token}\nexec ${command.trim()} --id ${id} --state-dir ${id} --listen 127.0.0.1:0 --admin 127.0.0.1:0`,
+        `TOKEN=${token}\n${command.trim().replace(" weir ", " exec weir ")} --id ${id} --state-dir ${id} --listen 127.0.0.1:0 --admin 127.0.0.1:0`,
       );
       await waitUntil(`the agent ${id} is up`, () => agent.output().includes("the agent is up"), {
         timeoutMs: WAIT_TIMEOUT_MS,

@@ -64,7 +64,7 @@ export function runTransparencyChecks(
     ]);
     const site = await startEnvironment(stage);
     const upstreams = subjects.flatMap(({ client }) => client.match(/--upstream \S+/g) ?? []);
-    await site.agent("web", "web", `weir agent --join "$TOKEN" ${upstreams.join(" ")}`);
+    await site.agent("web", "web", `WEIR_JOIN=$TOKEN weir agent ${upstreams.join(" ")}`);
     const results: Results = { scenarios: 0, differences: 0, problems: [] };
     const trials = subjects.map((subject) => new Trial(subject, site, stage, results));
     const holds: Promise<unknown>[] = [];

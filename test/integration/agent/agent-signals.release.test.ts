@@ -146,3 +146,22 @@ test.skipIf(!hasPython)("the restart signal reaches the application as SIGTERM",
   // The second registration carries the announcement.
   expect(agent.stderr).toContain('"generation":2');
 });
+
+test.skipIf(!canUnshare)(
+  "the init process and the agent mask a secret in their arguments, and pass it on",
+  async () => {
+    const plane = ["--control-plane", `127.0.0.1:${await freePort()}`];
+    const script = 'echo "got $0"; cat /proc/1/cmdline /proc/$PPID/cmdline; env';
+    const command = ["sh", "-c", script, "postgres://web:hunter2@db"];
+    const weir = [process.execPath, WEIR_BUNDLE_PATH, "agent", ...FREE_PORT_FLAGS, ...plane];
+    const container = new RunningProcess("unshare", [...AS_PROCESS_1, ...weir, "--", ...command], {
+      cwd: scratchFolder(),
+    });
+    expect(await container.exited).toBe(0);
+    expect(container.stdout.match(/(got )?postgres:\/\/\S+@db/g)).toEqual([
+      "got postgres://web:hunter2@db",
+      "postgres://***@db",
+      "postgres://***@db",
+    ]);
+  },
+);

@@ -9,7 +9,7 @@ import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { devConfigFrom } from "../../../src/apps/dev/config.ts";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
 import { commandTree, fullCommandParser } from "../../support/cli/command-tree.ts";
-import { wordsOf } from "../../support/cli/example-words.ts";
+import { variablesOf, wordsOf } from "../../support/cli/example-words.ts";
 import { FakeCli } from "../../support/cli/fake-cli.ts";
 
 /** The parser passes setting values through as text. These functions validate them. */
@@ -31,7 +31,7 @@ async function parse(line: string): Promise<void> {
   for (const command of commandTree(program).filter(({ commands }) => commands.length === 0)) {
     command.action(() => {
       const { config: _file, output: _format, ...flags } = command.opts<ParsedFlags>();
-      SETTINGS[command.name()]?.({ flags, env: {} });
+      SETTINGS[command.name()]?.({ flags, env: variablesOf(line) });
     });
   }
   await program.parseAsync(wordsOf(line).slice(1), { from: "user" }).catch((error) => {
@@ -61,7 +61,8 @@ describe("examples", () => {
       const help = await helpOf(path);
       expect([1, 2, 3]).toContain(examples.length);
       for (const [comment, line] of examples) {
-        expect(`${line} `).toMatch(new RegExp(`^${path} `));
+        expect(`${wordsOf(line).join(" ")} `).toMatch(new RegExp(`^${path} `));
+        expect(wordsOf(line).join(" ")).not.toContain("weir-join-");
         expect(comment).toMatch(/^[A-Z]/);
         expect(help).toContain(`  # ${comment}\n  ${line}\n`);
         await parse(line);

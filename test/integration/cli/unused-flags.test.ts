@@ -8,7 +8,7 @@ import { COMMAND_RULES } from "../../../src/apps/cli/unused-flags/command-rules.
 import { anInstanceListing } from "../../support/check/facts.ts";
 import { type CommandEffects, effectsOf } from "../../support/cli/command-effects.ts";
 import { commandTree, fullCommandParser } from "../../support/cli/command-tree.ts";
-import { wordsOf } from "../../support/cli/example-words.ts";
+import { variablesOf, wordsOf } from "../../support/cli/example-words.ts";
 import { FakeCheckProbe } from "../../support/cli/fake-check-probe.ts";
 import { FakeComposeHost } from "../../support/cli/fake-compose-host.ts";
 import { FakeControlPlaneApi } from "../../support/cli/fake-control-plane-api.ts";
@@ -149,7 +149,12 @@ function flagsToAdd({ options }: Command, words: readonly string[]): Option[] {
 }
 
 function examplesOf(path: string): string[][] {
-  return (EXAMPLES[`weir ${path}`] ?? []).map(([, line]) => wordsOf(line).slice(1));
+  // The commands that read a token from a variable also take it as their last argument.
+  return (EXAMPLES[`weir ${path}`] ?? []).map(([, line]) =>
+    wordsOf(line)
+      .slice(1)
+      .concat(variablesOf(line)["WEIR_JOIN"] ?? []),
+  );
 }
 
 function problemOf(

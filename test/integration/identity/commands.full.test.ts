@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -22,7 +23,7 @@ test("a secure mesh set up with the CLI can be restored from a backup", async ()
     const server = start(
       `server --state-dir ${folder} --listen ${env.WEIR_SERVER} --admin 127.0.0.1:0`,
     );
-    await server.line(/weir agent --join/);
+    await server.line(/WEIR_JOIN=TOKEN (npx )?weir agent/);
     return server;
   };
   expect((await run("init --state-dir first")).out).toContain("spiffe://weir/operator/admin");
@@ -33,6 +34,8 @@ test("a secure mesh set up with the CLI can be restored from a backup", async ()
   const isConnected = async (id: string) =>
     new RegExp(`${id}.*SYNCED`).test((await run("agents")).out);
   await waitUntil("the agent is connected", () => isConnected(""));
+  const shown = execFileSync("ps", ["-ww", "-o", "args=", "-p", `${agent.child.pid}`]).toString();
+  expect(shown).toMatch(/ agent --join weir-join-1\.\w+\.\*\*\* --listen /);
   await agent.end();
   start("agent --id without-token --listen 127.0.0.1:0 --admin 127.0.0.1:0");
   await waitUntil("it remembers the control plane", () => isConnected("without-token"));
@@ -49,6 +52,17 @@ test("a secure mesh set up with the CLI can be restored from a backup", async ()
       out: expect.stringMatching(said),
     });
   expect((await run(`join ${token} --identity carts`)).err).toContain("already holds an identity");
+
+  const { out: forAnn } = await run("token create --role operator --name ann");
+  await run(`join ${forAnn} --identity ann`);
+  const { out: hers } = await run("token create --service stock --uses 9 --identity ann");
+  await run(`join ${hers} --identity stock`);
+  expect((await run("token revoke operator/ann --dry-run")).err).toMatch(/and with it:\n.*8 of 9/);
+  expect((await run("token revoke operator/ann")).err).toMatch(
+    /ended with it:\n.*8 of 9 uses left.*\n.*still work:\n +holder .*svc\/stock\n/,
+  );
+  expect((await run(`join ${hers} --identity late`)).err).toContain("it was deleted");
+  expect((await run("whoami --identity stock")).out).toContain("svc/stock");
 
   writeFileSync(join(cwd, "identity"), "damaged");
   expect((await run("check --identity .")).out).toMatch(/cannot be used.*credentials-unusable/);

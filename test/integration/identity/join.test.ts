@@ -76,7 +76,7 @@ test("a wrong, deleted or foreign join token is rejected with the reason [full]"
   await expect(cluster.joinWith(token.slice(0, 50))).rejects.toThrow("not a whole join token");
   await expect(other.joinWith(token)).rejects.toThrow(/pinned, so nothing was sent/);
   await expect(cluster.joinWith(await cluster.token("replica", []))).rejects.toThrow(
-    "weir server --join",
+    "is for `weir server`",
   );
   writeFileSync(join(cluster.folder, "file"), "");
   await expect(cluster.joinWith(token, join(cluster.folder, "file", "x"))).rejects.toThrow(
@@ -229,5 +229,5 @@ test("the state directory contains no token secrets, and no private key outside 
   });
   expect(holding).toEqual(["replica-key.pem"]);
   writeFileSync(join(cluster.stateDir, "authority"), "");
-  await expect(cluster.start()).rejects.toThrow(/authority cannot be used.*--join/);
+  await expect(cluster.start()).rejects.toThrow(/authority cannot be used.*WEIR_JOIN/);
 });

@@ -213,7 +213,7 @@ test("a rejected caller gets a 403 with the reason, and the request never reache
   expect(await askWith(revoked)).toMatch(/403.*svc\/web.*revoked.*new token/s);
   expect(await askWith(foreign)).toMatch(/403.*not valid in this mesh.*join this cluster/s);
   expect(await askWith(foreign, "keep-alive")).toMatch(/403.*connection: close/is);
-  expect(await askWith()).toMatch(/403.*no identity.*the mesh is strict.*--join/s);
+  expect(await askWith()).toMatch(/403.*no identity.*the mesh is strict.*WEIR_JOIN/s);
   expect(await sendRequestTo({ port: inbound })).toMatchObject({
     status: 403,
     headers: { "x-weir-reason": "AD" },

@@ -167,7 +167,7 @@ test("a replica without the CA serves no caller, and a replica cloned from anoth
   expect(await emptied.server().ended).toBe(1);
   await expect(
     connectTestApi(emptied.address).registry.listServices({ namespace: "" }),
-  ).rejects.toThrow(/--join|shutting down/);
+  ).rejects.toThrow(/WEIR_JOIN|shutting down/);
 
   // Wait until both replicas have stored their ids, so that any later write must come from the cloned replica.
   await waitUntil("both replicas have recorded their ids", async () => {

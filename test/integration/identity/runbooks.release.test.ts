@@ -35,18 +35,18 @@ class RunbookRunner {
   }
 
   async run(line: string, machine = "cp-1"): Promise<string> {
+    const env = line.startsWith("WEIR_JOIN=TOKEN ") ? { WEIR_JOIN: this.#token } : {};
     const [, ...args] = line
-      .replace(/ +#.*/, "")
-      .replace("TOKEN", this.#token)
+      .replace(/^WEIR_JOIN=TOKEN | +#.*/g, "")
       .replace("nats://10.0.0.1:4222", this.#nats)
       .replace("/var/lib/weir", machine)
       .replace(" /backup", " backup")
       .replace("/safe/operator", ".weir/identity")
       .split(" ");
-    if (args[0] === "server" || args[0] === "agent") return this.#serve(args, machine);
+    if (args[0] === "server" || args[0] === "agent") return this.#serve(args, env, machine);
     // Retry, because a new replica may not have reached NATS yet. `check` and `backup` exit with 1 to report findings.
     const weir = await waitUntil(line, async () => {
-      const one = this.#start(args);
+      const one = this.#start(args, env);
       const code = await one.exited;
       if (code !== 0 && !(code === 1 && /^(check|backup)$/.test(args[0] ?? "")))
         throw new Error(one.stderr);
@@ -56,16 +56,19 @@ class RunbookRunner {
     return weir.stdout + weir.stderr;
   }
 
-  async #serve(args: string[], machine: string): Promise<string> {
+  async #serve(args: string[], env: NodeJS.ProcessEnv, machine: string): Promise<string> {
     const isFirst = args[0] === "server" && machine === "cp-1";
     const listen = isFirst ? this.#address : "127.0.0.1:0";
-    this.program = this.#start([...args, "--listen", listen, "--admin", "127.0.0.1:0"]);
+    this.program = this.#start([...args, "--listen", listen, "--admin", "127.0.0.1:0"], env);
     await this.program.line(/127\.0\.0\.1/);
     return "";
   }
 
-  #start(args: string[]): WeirProcess {
-    const weir = new WeirProcess(args, { cwd: this.cwd, env: { WEIR_SERVER: this.#address } });
+  #start(args: string[], env: NodeJS.ProcessEnv): WeirProcess {
+    const weir = new WeirProcess(args, {
+      cwd: this.cwd,
+      env: { ...env, WEIR_SERVER: this.#address },
+    });
     onTestFinished(async () => void (await weir.end()));
     return weir;
   }
@@ -95,7 +98,7 @@ test("the commands of every security runbook work as documented", async () => {
   await site.run(`${server} cp-1`);
   const first = site.program;
   await site.run("weir token create --role operator --name ann");
-  await site.run("weir join TOKEN --identity ann");
+  await site.run("WEIR_JOIN=TOKEN weir join --identity ann");
   await site.run("weir token create --role reader --name hers --bearer --identity ann");
   await site.run("weir backup /backup/last-night");
   expect(await site.follow("holder")).toMatch(/would be revoked.*is revoked.*reader hers/s);
@@ -107,7 +110,7 @@ test("the commands of every security runbook work as documented", async () => {
   await waitUntil("the revocation holds", isGone);
 
   await site.run("weir token create --role replica");
-  await site.run(`${server} cp-2 --join TOKEN`, "cp-2");
+  await site.run(`WEIR_JOIN=TOKEN ${server} cp-2`, "cp-2");
   await site.program?.end();
   rmSync(join(site.cwd, "cp-2"), { recursive: true });
   expect(await site.follow("replica", "cp-2")).toContain("replica/cp-2 is revoked");

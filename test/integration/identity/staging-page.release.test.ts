@@ -21,12 +21,16 @@ test("the commands of the staging page keep a laptop in staging and out of produ
   ];
   let token = "";
   const start = (line: string, cwd = operator) => {
-    const args = line.replace(/ +#.*/, "").replace("TOKEN", token).split(" ").slice(1);
+    const args = line
+      .replace(/^WEIR_JOIN=TOKEN | +#.*/g, "")
+      .split(" ")
+      .slice(1);
     const env =
       cwd === operator
         ? { WEIR_SERVER: address }
         : { WEIR_LISTEN: "127.0.0.1:0", WEIR_ADMIN: "127.0.0.1:0" };
-    return new WeirProcess(args, { cwd, env });
+    const join = line.startsWith("WEIR_JOIN=TOKEN ") && { WEIR_JOIN: token };
+    return new WeirProcess(args, { cwd, env: { ...env, ...join } });
   };
   const run = async (lines: readonly string[], cwd = operator) => {
     let output = "";
@@ -44,7 +48,7 @@ test("the commands of the staging page keep a laptop in staging and out of produ
   ).line(/127\.0\.0\.1/);
   await run(["weir token create --service orders"]);
   start(
-    `weir agent --join TOKEN --service orders --port ${await site("production")}`,
+    `WEIR_JOIN=TOKEN weir agent --service orders --port ${await site("production")}`,
     scratchFolder(),
   );
   const [create = "", agent = ""] = linesOf("service");

@@ -15,11 +15,11 @@ const BLOCKS = markedCodeBlocksIn("docs/tasks/regions.md", "regions");
 
 const SLOWLY = { intervalMs: 300 };
 
-function startMember({ address }: TestRegion, args: readonly string[]): WeirProcess {
+function startMember({ address }: TestRegion, args: readonly string[], env = {}): WeirProcess {
   const cwd = scratchFolder();
   return new WeirProcess(
     [...args, "--control-plane", address, "--admin", "127.0.0.1:0", "--state-dir", cwd],
-    { cwd },
+    { cwd, env },
   );
 }
 
@@ -33,8 +33,8 @@ async function startAgent(region: TestRegion, service: string) {
   return { proxyPort, agent: startMember(region, line.split(" ")) };
 }
 
-async function weir(region: TestRegion, line: string): Promise<string> {
-  const env = { WEIR_SERVER: region.address, WEIR_IDENTITY: region.operatorFolder };
+async function weir(region: TestRegion, line: string, more = {}): Promise<string> {
+  const env = { ...more, WEIR_SERVER: region.address, WEIR_IDENTITY: region.operatorFolder };
   const child = new WeirProcess(line.split(" "), { cwd: region.folder, env });
   expect(await child.exited, child.stderr).toBe(0);
   return child.stdout;
@@ -46,13 +46,11 @@ async function runBlock(name: string, us: TestRegion, eu: TestRegion): Promise<s
   let output = "";
   for (const text of (BLOCKS.get(name) ?? "missing").trim().split("\n")) {
     const region = text.includes("# in us") ? us : eu;
-    const line = text
-      .replace(/^weir | +#.*/g, "")
-      .replace(/\S+:15443/, relay)
-      .replace("TOKEN", output.trim());
+    const line = text.replace(/^(WEIR_JOIN=TOKEN )?weir | +#.*/g, "").replace(/\S+:15443/, relay);
+    const env = text.startsWith("WEIR_JOIN=") ? { WEIR_JOIN: output.trim() } : {};
     if (line.startsWith("gateway"))
-      await startMember(region, line.split(" ")).line(new RegExp(relay));
-    else output = await weir(region, line);
+      await startMember(region, line.split(" "), env).line(new RegExp(relay));
+    else output = await weir(region, line, env);
   }
   return output;
 }

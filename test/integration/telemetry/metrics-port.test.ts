@@ -56,6 +56,6 @@ test("the agent rejects a metrics port unless the agent has an identity", async 
   const { mesh, address } = await anAgent("metrics: none");
   expect(address).toBeUndefined();
   await expect(mesh.agent(undefined, "metrics: 127.0.0.1:0")).rejects.toThrow(
-    "--metrics needs an identity: add --join TOKEN",
+    "--metrics needs an identity: set WEIR_JOIN to a join token",
   );
 });

@@ -37,7 +37,7 @@ export const CLUSTER_FAULT_CASES: readonly CheckFaultCase[] = [
     id: "replica-cloned",
     change: (well) => ({ ...well, clonedReplicaIds: ["two"] }),
     says: /no key on record/,
-    mends: /--join/,
+    mends: /WEIR_JOIN/,
   },
   {
     id: "identity-copied",
@@ -69,7 +69,7 @@ export const CLUSTER_FAULT_CASES: readonly CheckFaultCase[] = [
       },
     }),
     says: /No other replica/,
-    mends: /^weir token create --role replica.* weir server --join TOKEN$/,
+    mends: /^weir token create --role replica.* WEIR_JOIN=TOKEN weir server$/,
   },
   {
     id: "replica-check-failed",

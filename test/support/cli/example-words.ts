@@ -16,9 +16,20 @@ const VARIABLES: Record<string, string> = {
   IMAGE: "weir:latest",
 };
 
-/** Splits a line as a shell does, without a trailing output redirection. */
+const JOIN_VARIABLE = /^WEIR_JOIN=\$TOKEN /;
+
+/** Returns the variables that a line sets for its command. */
+export function variablesOf(line: string): Record<string, string> {
+  return JOIN_VARIABLE.test(line) ? { WEIR_JOIN: VARIABLES["TOKEN"] ?? "" } : {};
+}
+
+/** Splits a line as a shell does, without its variables and a trailing output redirection. */
 export function wordsOf(line: string): string[] {
-  const words = line.replace(/ > \S+$/, "").match(/'[^']*'|\S+/g) ?? [];
+  const words =
+    line
+      .replace(JOIN_VARIABLE, "")
+      .replace(/ > \S+$/, "")
+      .match(/'[^']*'|\S+/g) ?? [];
   return words.map((word) => {
     const value = /^'(.*)'$/.exec(word)?.[1] ?? VARIABLES[/^"\$(\w+)"$/.exec(word)?.[1] ?? ""];
     if (value === undefined && /[^\w./:=,-]/.test(word))

@@ -13,7 +13,10 @@ export async function openWorkloadDir(
 ): Promise<void> {
   if (workloadDir === undefined) return;
   if (identity === undefined)
-    throw new MeshError("INVALID_ARGUMENT", "--workload-dir needs an identity: add --join TOKEN");
+    throw new MeshError(
+      "INVALID_ARGUMENT",
+      "--workload-dir needs an identity: set WEIR_JOIN to a join token",
+    );
   const { openWorkloadFolders } = await import("./io/workload-folders.ts");
   await cleanup.open(
     () => openWorkloadFolders(workloadDir, { identity, replicas, log }),

@@ -202,7 +202,7 @@ test("`weir check` does not advise a plaintext instance for a service in strict 
   const strict = withOrdersCallers({ isStrict: true });
   const found = findings((well) => strict(withOrders({ id: "a" })(well)));
   expect(found.find(({ id }) => id === "single-instance")?.fix).toBe(
-    "weir token create --service orders    # then start an instance with weir agent --join TOKEN",
+    "weir token create --service orders    # then start an instance with WEIR_JOIN=TOKEN weir agent",
   );
 });
 
@@ -210,7 +210,7 @@ test("`weir check` advises a joined agent as the primary of a strict service tha
   const strict = withOrdersCallers({ isStrict: true });
   const found = findings((well) => strict(withOrders({ id: "a", priority: 1 })(well)));
   expect(found.find(({ id }) => id === "backups-only")?.fix).toContain(
-    "weir agent --join TOKEN --priority 0",
+    "WEIR_JOIN=TOKEN weir agent --priority 0",
   );
 });
 

@@ -25,7 +25,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ],
     [
       "Add a replica to a cluster that was created with `weir init --cluster`",
-      'weir server --join "$TOKEN" --state-dir /var/lib/weir',
+      "WEIR_JOIN=$TOKEN weir server --state-dir /var/lib/weir",
     ],
     [
       "Run a replica that uses your own NATS server",
@@ -39,7 +39,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ],
     [
       "Join a secured cluster, and route connections to orders:8080 through the mesh",
-      'weir agent --join "$TOKEN" --service web --port 3000 --upstream orders:8080 -- ./web',
+      "WEIR_JOIN=$TOKEN weir agent --service web --port 3000 --upstream orders:8080 -- ./web",
     ],
     [
       "Read settings from a file, and raise the request timeout",
@@ -332,10 +332,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ],
   ],
   "weir join": [
-    ["Obtain credentials with a token from `weir token create`", 'weir join "$TOKEN"'],
+    ["Obtain credentials with a token from `weir token create`", "WEIR_JOIN=$TOKEN weir join"],
     [
       "Store the credentials in a different directory",
-      'weir join "$TOKEN" --identity .weir/staging',
+      "WEIR_JOIN=$TOKEN weir join --identity .weir/staging",
     ],
   ],
   "weir regions": [["Show whether each region is connected", "weir regions"]],
@@ -346,7 +346,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ],
     [
       "In the region eu, accept the invitation",
-      'weir region join us "$TOKEN" --export orders --failover orders',
+      "WEIR_JOIN=$TOKEN weir region join us --export orders --failover orders",
     ],
   ],
   "weir region invite": [
@@ -365,11 +365,11 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "weir region join": [
     [
       'Let "orders" fail over in both directions',
-      'weir region join us "$TOKEN" --export orders --failover orders',
+      "WEIR_JOIN=$TOKEN weir region join us --export orders --failover orders",
     ],
     [
       "Only import services, through a load balancer",
-      'weir region join us "$TOKEN" --address cp.us.example.com:7400',
+      "WEIR_JOIN=$TOKEN weir region join us --address cp.us.example.com:7400",
     ],
   ],
   "weir holders": [

@@ -281,7 +281,7 @@ function initLines(made: InitResult, stateDir: string, folder: string): string[]
       "Next, start this replica:",
       `  weir server${stateDir === DEFAULT_STATE_DIR ? "" : ` --state-dir ${stateDir}`}`,
       "Then, within an hour, run this on two more machines:",
-      `  weir server --join ${cluster.token}`,
+      `  WEIR_JOIN=${cluster.token} weir server`,
     ];
   }
   const flag = folder === DEFAULT_IDENTITY_DIR ? "" : ` --identity ${folder}`;
@@ -290,7 +290,7 @@ function initLines(made: InitResult, stateDir: string, folder: string): string[]
     "Next, start or restart the replica, and let a service join:",
     isUnit ? "  sudo systemctl restart weir-server" : `  npx weir server --state-dir ${stateDir}`,
     `  npx weir token create --service orders${flag}`,
-    "  npx weir agent --join TOKEN --service orders --port 8080",
+    "  WEIR_JOIN=TOKEN npx weir agent --service orders --port 8080",
   ];
 }
 

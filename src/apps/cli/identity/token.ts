@@ -119,8 +119,8 @@ async function create(context: CliContext, options: CreateOptions): Promise<void
   context.terminal.out(`${token}\n`);
   if (view === undefined) return;
   const use =
-    { service: "weir agent --join TOKEN", replica: "weir server --join TOKEN" }[role] ??
-    "weir join TOKEN";
+    { service: "WEIR_JOIN=TOKEN weir agent", replica: "WEIR_JOIN=TOKEN weir server" }[role] ??
+    "WEIR_JOIN=TOKEN weir join";
   const how = bearer
     ? "send it as: Authorization: Bearer TOKEN"
     : `${formatCountOf(view.uses, "use")}: ${use}`;

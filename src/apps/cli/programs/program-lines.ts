@@ -38,7 +38,7 @@ export function serverBanner(addresses: ServerAddresses): string[] {
 function joinLines(grpcAddress: string): string[] {
   return [
     `  npx weir token create --service hello${serverFlag(grpcAddress)}`,
-    "  npx weir agent --join TOKEN --service hello --port 8081",
+    "  WEIR_JOIN=TOKEN npx weir agent --service hello --port 8081",
   ];
 }
 

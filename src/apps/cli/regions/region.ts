@@ -13,6 +13,7 @@ import {
   withApi,
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
+import { UsageError } from "../exit-code.ts";
 import { parseLifetimeMs } from "../identity/ca-options.ts";
 import { printJson } from "../output.ts";
 
@@ -43,9 +44,9 @@ export function defineRegion(command: Command, context: CliContext): void {
   addRegionOptions(
     command.command("join").description("connect to the cluster that created a token"),
   )
-    .argument("<token>", "token from `weir region invite` in the other region")
-    .action((name: string, token: string, options: RegionOptions) =>
-      join(context, name, token, options),
+    .argument("[token]", "token from `weir region invite` in the other region (env: WEIR_JOIN)")
+    .action((name: string, token: string | undefined, options: RegionOptions) =>
+      join(context, name, token ?? context.env["WEIR_JOIN"], options),
     );
   addClientOptions(
     command
@@ -152,7 +153,7 @@ async function invite(context: CliContext, name: string, options: RegionOptions)
   const { terminal } = context;
   terminal.out(`${invitation.token}\n`);
   terminal.say(
-    `the token is valid for ${formatDuration(ttl)}; in ${name}, run \`weir region join NAME TOKEN\`, where NAME names this region`,
+    `the token is valid for ${formatDuration(ttl)}; in ${name}, run \`WEIR_JOIN=TOKEN weir region join NAME\`, where NAME names this region`,
   );
   if (invitation.addresses.every((one) => isLoopback(one)))
     terminal.say(
@@ -175,9 +176,13 @@ async function resume(context: CliContext, options: ConnectionOptions): Promise<
 async function join(
   context: CliContext,
   name: string,
-  token: string,
+  token: string | undefined,
   options: RegionOptions,
 ): Promise<void> {
+  if (!token)
+    throw new UsageError(
+      "set WEIR_JOIN to the token from `weir region invite` in the other region",
+    );
   const request = { ...requestOf(context, name, options), token, requestId: context.newId() };
   const { confirmed } = await withApi(context, options, (api) =>
     api.regions.joinRegion(request, JOIN_TIMEOUT_MS),

@@ -23,7 +23,7 @@ export function registrationWarnings(
   if (rules?.isStrict && rules.isPlaintext(endpoint)) {
     warnings.push({
       check: "plaintext-in-strict",
-      message: `callers cannot reach this instance, because ${service.key} requires mutual TLS; register the instance through an agent (weir agent --join TOKEN), or set mode: permissive in the Access resource ${service.key}`,
+      message: `callers cannot reach this instance, because ${service.key} requires mutual TLS; register the instance through an agent (WEIR_JOIN=TOKEN weir agent), or set mode: permissive in the Access resource ${service.key}`,
     });
   }
   // A machine tag in the registration id means that the loopback address is intended for local callers only.

@@ -72,7 +72,7 @@ export function kubernetesViolations(
   if (!settings.kubernetesAccounts)
     return each(NEED_ACCOUNTS.filter(isSet), "has no effect without --kubernetes-accounts");
   if (!hasCa) {
-    const remedy = "run `weir init`, or add --join or --kubernetes-founder";
+    const remedy = "run `weir init`, set WEIR_JOIN, or add --kubernetes-founder";
     return each(["kubernetesAccounts"], `needs a CA in --state-dir: ${remedy}`);
   }
   if (!FOR_REPLICAS.some(isSet)) return [];

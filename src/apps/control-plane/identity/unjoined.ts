@@ -5,7 +5,7 @@ import type { ResourceStore, ValueSigner } from "../resources/resource-store.ts"
 import { AUTHORITY_KEY } from "./resource-authority-store.ts";
 
 const NOT_JOINED =
-  "this replica has no CA in its --state-dir, but its cluster is strict, so it serves no caller; start it with --join and a token of `weir token create --role replica`, or put back its `authority` and `replica-key.pem`";
+  "this replica has no CA in its --state-dir, but its cluster is strict, so it serves no caller; start it with WEIR_JOIN set to a token of `weir token create --role replica`, or put back its `authority` and `replica-key.pem`";
 
 /**
  * Stands in for the CA on a replica that has none, such as after a disk loss. In a strict cluster, this gate rejects

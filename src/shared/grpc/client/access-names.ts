@@ -38,7 +38,7 @@ export const ACCESS_OPTION_NAMES: Readonly<Record<ControlPlaneClientKind, Access
   member: {
     ca: "--identity FOLDER",
     systemCa: "--identity none",
-    pair: "--join TOKEN",
+    pair: "WEIR_JOIN=TOKEN",
     serverName: "--identity none",
     insecure: "--insecure",
   },

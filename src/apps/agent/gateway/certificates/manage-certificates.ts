@@ -89,7 +89,7 @@ async function newCertificateManager(
   if (!isJoined)
     log.warn(
       {},
-      "without --join, every program that the control plane takes for this gateway can ask for its keys",
+      "without an identity, every program that the control plane takes for this gateway can ask for its keys",
     );
   const [
     { CertificateManager },

@@ -50,7 +50,10 @@ export function metricsListeners(
   const isAuto = setting === "auto";
   if (page === undefined || setting === "none" || (isAuto && identity === undefined)) return [];
   if (identity === undefined)
-    throw new MeshError("INVALID_ARGUMENT", "--metrics needs an identity: add --join TOKEN");
+    throw new MeshError(
+      "INVALID_ARGUMENT",
+      "--metrics needs an identity: set WEIR_JOIN to a join token",
+    );
   const open: ListenerSpec["open"] = async (address, bind) => {
     const { startMetricsPort } = await import("../../admin/metrics-listener.ts");
     // Without a route to the control plane, the agent cannot tell which interface to use, so it listens on all

@@ -54,6 +54,6 @@ function serverFault({
     description: `the NATS server of replica ${replicaId} has failed: ${reasons}`,
     fix: needsSpace
       ? `${freeSpace}, which then restarts its NATS server`
-      : `wait for the automatic restart; if the error persists, stop ${replicaId}, empty its state directory, and start it with --join and a new token`,
+      : `wait for the automatic restart; if the error persists, stop ${replicaId}, empty its state directory, and start it with WEIR_JOIN set to a new token`,
   };
 }

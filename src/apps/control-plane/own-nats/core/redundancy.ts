@@ -53,7 +53,7 @@ export function assessRedundancy(situation: RedundancyInputs): RedundancyAssessm
 function whyNot(situation: RedundancyInputs, usable: readonly NatsReplica[]): string {
   const { natsMembers, reports, hasMoved, groups, problem } = situation;
   if (natsMembers.length < MIN_COPIES) {
-    const how = "`weir server --join` and a token of `weir token create --role replica`";
+    const how = "`weir server` and WEIR_JOIN set to a token of `weir token create --role replica`";
     return `it has ${natsMembers.length} of ${MIN_COPIES} replicas; add the others with ${how}`;
   }
   if (hasMoved && groups && toleratedBy(groups, usable, (one) => one.holder) > 0)

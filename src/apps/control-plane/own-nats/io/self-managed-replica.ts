@@ -157,6 +157,6 @@ async function refuseCopy(
 ): Promise<void> {
   const { sender } = (await protocol.check(stored).catch(() => undefined)) ?? {};
   if (sender?.replicaId !== replicaId || sender.publicKey !== publicKeyOf(ca.shared.key)) return;
-  const message = `${stateDir} is a copy of the replica ${replicaId}, which is running at ${stored}; to add this machine, empty the directory, and start with --join and a token from \`weir token create --role replica\``;
+  const message = `${stateDir} is a copy of the replica ${replicaId}, which is running at ${stored}; to add this machine, empty the directory, and start with WEIR_JOIN set to a token from \`weir token create --role replica\``;
   throw new MeshError("INVALID_ARGUMENT", message, { isPermanent: true });
 }

@@ -44,7 +44,7 @@ export interface RegionTrustContext {
 }
 
 const UNSECURED =
-  "only secured clusters can connect to other regions, and this replica has no certificate authority; run `weir init --state-dir FOLDER` for one replica and restart it, and start the others with --join";
+  "only secured clusters can connect to other regions, and this replica has no certificate authority; run `weir init --state-dir FOLDER` for one replica and restart it, and start the others with a token in WEIR_JOIN";
 
 /** Joins other regions, keeps their trust data current, and authenticates the calls between control planes. */
 export const regionTrust = {

@@ -32,7 +32,7 @@ export function openRelay(
   if (joined === undefined)
     throw new MeshError(
       "INVALID_ARGUMENT",
-      "--relay needs an identity in a secured cluster (weir init); add --join with a token from `weir token create --service relay`",
+      "--relay needs an identity in a secured cluster (weir init); set WEIR_JOIN to a token from `weir token create --service relay`",
     );
   const ownCache = { ...cache, path: join(cache.path, "relay") };
   const store = endpointCache({ cache: ownCache, log }, joined.identity);

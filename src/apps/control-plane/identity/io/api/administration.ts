@@ -136,7 +136,8 @@ export class CaAdministration {
     if (mode === "strict" && authority.mode !== mode) {
       const joined = new Set(authority.replicas.map(({ replicaId }) => replicaId));
       const others = replicas().ids.filter((id) => !joined.has(id));
-      const remedy = "restart each with --join and a token of `weir token create --role replica`";
+      const remedy =
+        "restart each with WEIR_JOIN set to a token of `weir token create --role replica`";
       if (others.length > 0)
         throw wrong("mode", `strict would cut off the replicas ${others.join(", ")}; ${remedy}`);
       await shared.signResources();

@@ -72,7 +72,7 @@ export class MemberCallHandlers {
     if (holder === undefined)
       throw new MeshError(
         "PERMISSION_DENIED",
-        "only members follow the trust; join first: weir join TOKEN",
+        "only members follow the trust; join first: WEIR_JOIN=TOKEN weir join",
       );
     const ca = this.#ca;
     const { shared, members } = ca;

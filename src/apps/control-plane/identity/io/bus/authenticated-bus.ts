@@ -105,7 +105,7 @@ export class AuthenticatedBus implements Bus {
   #whyRefused(context: string, payload: Uint8Array): string | undefined {
     const { isStrict, keys } = this.#options.keys();
     if (!isSigned(payload))
-      return isStrict ? "it is not signed; a replica needs --join and a token" : undefined;
+      return isStrict ? "it is not signed; a replica needs a token in WEIR_JOIN" : undefined;
     const bytes = view(payload);
     const mac = bytes.subarray(MAC_AT, SENDER_AT);
     if (!keys.some((key) => timingSafeEqual(macOf(key, context, bytes), mac)))

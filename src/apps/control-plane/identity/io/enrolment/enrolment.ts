@@ -223,7 +223,7 @@ export class EnrolmentService {
     const token = validateToken(authority, shown, this.#options.members.nowMs);
     if (typeof token === "string") throw new MeshError("UNAUTHENTICATED", token);
     if (token.role === "replica" && !isInstanceId(replicaId))
-      throw new MeshError("INVALID_ARGUMENT", `token ${token.id} is for \`weir server --join\``);
+      throw new MeshError("INVALID_ARGUMENT", `token ${token.id} is for \`weir server\``);
     if (token.role !== "replica" && replicaId !== "") {
       const message = `token ${token.id} is for the role ${token.role}; a replica needs one of \`weir token create --role replica\``;
       throw new MeshError("INVALID_ARGUMENT", message);

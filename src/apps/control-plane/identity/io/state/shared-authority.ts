@@ -407,7 +407,7 @@ const RECALLED =
   "a member or JetStream knows of revocations, deleted tokens or a strict mode that this replica lacked, as after a restore; they are in force again";
 
 const REMOVED =
-  "this replica was revoked; move the file `authority` out of its state directory, and start it with --join and a new token";
+  "this replica was revoked; move the file `authority` out of its state directory, and start it with WEIR_JOIN set to a new token";
 
 const FOREIGN =
-  "the replicas on this NATS share the CA of another `weir init`; run that on one replica only: here, move the file `authority` out of the state directory, and start with --join and a token of `weir token create --role replica`";
+  "the replicas on this NATS share the CA of another `weir init`; run that on one replica only: here, move the file `authority` out of the state directory, and start with WEIR_JOIN set to a token of `weir token create --role replica`";

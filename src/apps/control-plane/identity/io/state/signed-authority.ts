@@ -118,7 +118,7 @@ export function readReplicaFiles(stateDir: string): ReplicaFiles | undefined {
   const path = join(stateDir, FILE);
   const file = readChecksummed(path, AUTHORITY_FILE);
   if (file.kind === "missing") return undefined;
-  const rejoin = `or move ${path} away and start with --join and a token of \`weir token create --role replica\``;
+  const rejoin = `or move ${path} away and start with WEIR_JOIN set to a token of \`weir token create --role replica\``;
   const state = file.kind === "ok" ? parseVerifiedAuthority(file.body.toString()) : undefined;
   if (state === undefined) {
     const why = file.kind === "corrupt" ? file.reason : "its signature is wrong";

@@ -51,7 +51,7 @@ export class ExclusionRecord {
       this.#log.warn({}, error.message),
     );
     this.#shared.markRevoked(
-      `${reason}; to join again, empty ${this.#stateDir}, and start with --join and a token from \`weir token create --role replica\``,
+      `${reason}; to join again, empty ${this.#stateDir}, and start with WEIR_JOIN set to a token from \`weir token create --role replica\``,
     );
   };
 
