@@ -9,6 +9,7 @@ const FOLLOW_MS = 3;
 export function delayedStoreView(store: ResourceStore, process: SimProcess): ResourceStore {
   const history = new ResourceHistory([...store.history.revisions()]);
   return {
+    identity: 0,
     history,
     state: store.state,
     content: () => store.content(),

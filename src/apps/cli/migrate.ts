@@ -12,7 +12,7 @@ import {
 } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
-import { clientCacheOption } from "./mirror.ts";
+import { clientCacheOption, nameOption } from "./mirror.ts";
 import { printJson } from "./output.ts";
 import { addLogFlags } from "./programs/program-flags.ts";
 import { type ProgramLoader, runProgram } from "./programs/programs.ts";
@@ -21,6 +21,7 @@ import type { CommandExitStatus } from "./verdict.ts";
 
 interface MigrateOptions extends ConnectionOptions {
   readonly from: string;
+  readonly name?: string;
   readonly run?: boolean;
   readonly remove?: boolean;
   readonly clientCache?: number;
@@ -88,6 +89,7 @@ function withMigrationFlags(command: Command, kind: Kind): Command {
     )
     .option("--run", "sync services between the two registries in both directions until Ctrl-C")
     .option("--remove", "remove the copied instances from both registries, then exit")
+    .addOption(nameOption())
     .addOption(clientCacheOption("2s"))
     .option("--from-ca <file>", "CA certificate for verifying the registry at --from (PEM)")
     .option("--from-cert <file>", "client certificate for the registry at --from")
@@ -122,6 +124,7 @@ function configOf(
       secret: kind === "consul" ? env["CONSUL_HTTP_TOKEN"] : env["EUREKA_PASSWORD"],
     },
     namespace: namespaceForName("SERVICE", shortNameNamespace(context, options)),
+    name: options.name,
     services,
     clientCacheMs: options.clientCache,
     isRemoval: remove === true,

@@ -109,13 +109,16 @@ function withMirrorFlags(command: Command, address: string): Command {
         "sync in one direction only: `to` or `from` the external registry",
       ).choices(["to", "from"]),
     )
-    .option(
-      "--name <name>",
-      "name that distinguishes this mirror from the mirrors of other meshes or registries",
-      parseName,
-    )
+    .addOption(nameOption())
     .addOption(clientCacheOption("7s for Dubbo, otherwise 2s"))
     .option("--remove", "remove the mirrored entries from both registries, then exit");
+}
+
+export function nameOption(): Option {
+  return new Option(
+    "--name <name>",
+    "name that marks the copied instances in both registries (default: the mesh's ID, and the registry's type)",
+  ).argParser(parseName);
 }
 
 export function clientCacheOption(defaults: string): Option {
@@ -144,7 +147,7 @@ function configOf(
     direction: only ?? "both",
     isRemoval: remove === true,
     registry: name ?? kind,
-    mesh: name ?? "",
+    mesh: name,
     logFormat,
   };
 }

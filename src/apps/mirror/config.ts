@@ -34,8 +34,8 @@ export interface MirrorSettings {
   readonly isRemoval: boolean;
   /** The name that identifies the external registry in Weir. */
   readonly registry: string;
-  /** The name that identifies this mesh in the external registry; empty if there is only one mesh. */
-  readonly mesh: string;
+  /** The name that identifies this mesh in the external registry. Default: the ID that the control plane reports. */
+  readonly mesh: string | undefined;
   /** See `MirroredService`. */
   readonly readersMachine?: string | undefined;
 }
@@ -72,6 +72,8 @@ export interface MigrationConfig {
   readonly servers: readonly string[];
   readonly access: ControlPlaneAccessSettings;
   readonly from: SourceRegistry;
+  /** Identifies the mesh in the source registry, and that registry in Weir. Default: the mesh's ID, and the kind. */
+  readonly name: string | undefined;
   /** The Weir namespace to migrate into. The source registry has no namespaces. */
   readonly namespace: string;
   /** The services to migrate, by their name in either registry; empty for all services. */

@@ -88,7 +88,7 @@ export class Migration {
   }
 
   async #poll(): Promise<void> {
-    const { isRemoval, from, namespace } = this.#config;
+    const { isRemoval, from, name, namespace } = this.#config;
     const api = isRemoval && !(await isReachable(this.#api)) ? undefined : this.#api;
     const { pairs, left } = await pairsNow(this.#config, this.#deps, api, this.#pairs);
     if (this.#isStopped) return;
@@ -99,7 +99,7 @@ export class Migration {
       const mirror = new Mirror(
         taskOf(this.#config, pairs),
         this.#deps,
-        `${from.kind} ${namespace}`,
+        `${name ?? from.kind} ${namespace}`,
       );
       mirror.start();
       this.#mirrors = [...this.#mirrors, mirror];
@@ -184,11 +184,11 @@ async function pairsNow(
 /** Returns the pairs that drains wait for. They include services that currently have no instance in either registry. */
 async function recordedPairs(
   api: ControlPlaneApi,
-  { namespace, from }: MigrationConfig,
+  { namespace, from, name: registry = from.kind }: MigrationConfig,
   log: Log,
 ): Promise<ServicePair[]> {
   try {
-    const name = { kind: MIRROR_KIND, namespace, name: from.kind };
+    const name = { kind: MIRROR_KIND, namespace, name: registry };
     const { resource } = await api.resources.getResource({ name });
     const { paths = [] } = JSON.parse(resource?.spec ?? "{}") as Partial<MirrorSpec>;
     return paths.flatMap((text) => parseMirrorPath(text) ?? []);
@@ -198,7 +198,7 @@ async function recordedPairs(
     if (!NO_RECORD.has(error.code))
       log.warn(
         { problem: error.message },
-        `cannot read the Mirror ${namespace}/${from.kind}, so drains may keep waiting for it; repeat the removal as an operator`,
+        `cannot read the Mirror ${namespace}/${registry}, so drains may keep waiting for it; repeat the removal as an operator`,
       );
     return [];
   }
@@ -219,7 +219,7 @@ async function instancesOf(
 }
 
 function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorSettings {
-  const { servers, namespace, from, isRemoval, clientCacheMs, readersMachine } = config;
+  const { servers, namespace, from, name, isRemoval, clientCacheMs, readersMachine } = config;
   return {
     readersMachine,
     clientCacheMs,
@@ -227,8 +227,8 @@ function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorS
     servers,
     isRemoval,
     direction: "both",
-    registry: from.kind,
-    mesh: "",
+    registry: name ?? from.kind,
+    mesh: name,
     pairs: pairs.map((pair) => ({ ...pair, namespace })),
     format: ENTRY_FORMATS[from.kind],
   };

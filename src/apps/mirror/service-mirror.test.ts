@@ -362,3 +362,25 @@ test("an instance that is not exported is no replacement in a drain", async () =
   await list();
   expect(isHeldAfter(2_000)).toBe(false);
 });
+
+test("a mirror replaces its instance's entries of earlier mesh IDs without a gap, and keeps their format", async () => {
+  const nameIn = (mesh: string, id = "a"): string => `weir:${mesh}default.orders:${id}`;
+  const [earlier, own, later] = ["mesh-zzzzzzzy.", "mesh-zzzzzzzz.", "mesh-1000000000."];
+  const mirrored = { ...aMirror({}, ENTRY_FORMATS["grpc-go"]).mirror.mirrored };
+  const { mirror, entries, list } = aMirror({ mirrored: { ...mirrored, mark: nameIn(own, "") } });
+  const replaced = [nameIn(""), nameIn(earlier)];
+  for (const name of [...replaced, nameIn(later), nameIn("", "c")])
+    entries.set(name, "127.0.0.1:80");
+  entries.set(nameIn("", "b"), "10.0.0.9:80");
+  mirror.endpointsChanged([SERVING, OTHER]);
+  await list();
+  expect([...entries.keys()]).toEqual(expect.arrayContaining([...replaced, nameIn(own)]));
+  await list();
+  expect(Object.fromEntries(entries)).toEqual({
+    [nameIn(own)]: "127.0.0.1:80",
+    [nameIn(own, "b")]: "127.0.0.2:80",
+    [nameIn(later)]: "127.0.0.1:80",
+    [nameIn("", "b")]: "10.0.0.9:80",
+    [nameIn("", "c")]: "127.0.0.1:80",
+  });
+});

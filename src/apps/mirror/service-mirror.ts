@@ -33,6 +33,7 @@ import {
   entriesToExport,
   exportedEntries,
   importedEndpoints,
+  inheritedEntries,
   instancesToImport,
   isMirrorEntry,
   isMirrored,
@@ -118,7 +119,8 @@ export class ServiceMirror {
       {
         name: `${registry} ${path}`,
         present: () => {
-          const present = exportedEntries(mirrored, this.#entries ?? new Map());
+          if (mirrored.isUnidentified) return undefined;
+          const present = this.#ownEntries();
           if (this.needsMeshMode && this.#meshMode === undefined) return undefined;
           // A removal depends only on the registry that it removes from.
           return isRemoval && this.#isCurrent ? present : this.#inReach(present);
@@ -209,7 +211,7 @@ export class ServiceMirror {
 
   /** Whether the external registry lists nothing that a removal has to remove. */
   get isGoneFromStore(): boolean {
-    const count = this.#entries && exportedEntries(this.mirrored, this.#entries).size;
+    const count = this.#entries && this.#ownEntries().size;
     return this.#options.direction === "from" || count === 0;
   }
 
@@ -221,8 +223,8 @@ export class ServiceMirror {
 
   /** Whether the external registry refuses to list the folder, or to change each of the mirror's entries. */
   get isRefused(): boolean {
-    if (this.#refusal !== undefined) return true;
-    const names = [...exportedEntries(this.mirrored, this.#entries ?? new Map()).keys()];
+    if (this.#refusal !== undefined || this.unattributedEntries.length > 0) return true;
+    const names = [...this.#ownEntries().keys()];
     return (
       this.#isCurrent && names.length > 0 && names.every((name) => this.#toStore.problems.has(name))
     );
@@ -232,6 +234,13 @@ export class ServiceMirror {
   get isRefusedByWeir(): boolean {
     const names = [...this.#mirroredEndpoints().keys()];
     return names.length > 0 && names.every((name) => this.#toWeir.problems.has(name));
+  }
+
+  /** The paths of the mirrored entries that may belong to any mesh, because this mirror does not know its own. */
+  get unattributedEntries(): string[] {
+    const { isUnidentified, path } = this.mirrored;
+    if (!isUnidentified || this.#options.direction === "from") return [];
+    return [...this.#ownEntries().keys()].map((name) => `${path}/${name}`);
   }
 
   /** The paths of the folder's entries that were mirrored for another service, namespace or mesh. */
@@ -272,7 +281,8 @@ export class ServiceMirror {
 
   #compare(isGapless: boolean): void {
     const [endpoints, entries] = [this.#endpoints, this.#entries];
-    if (endpoints !== undefined && entries !== undefined && !this.#options.isRemoval) {
+    const isIdle = this.#options.isRemoval || this.mirrored.isUnidentified;
+    if (endpoints !== undefined && entries !== undefined && !isIdle) {
       const { direction } = this.#options;
       const accessRefusal = whyAnonymousIsRefused(this.#resources, this.#meshMode);
       const mirrored = { ...this.mirrored, accessRefusal };
@@ -290,7 +300,14 @@ export class ServiceMirror {
         format === undefined
           ? new Map([...exportedEntries(mirrored, entries).keys()].map((name) => [name, undefined]))
           : entriesToExport({ ...mirrored, format }, endpoints, entries);
-      this.#toStore.list(this.#values, true);
+      // An inherited entry stays until its successor is listed, so that clients never lack the instance.
+      const replaced = inheritedEntries(mirrored, endpoints, entries).map(
+        ({ name, value, successor }) => {
+          const isNeeded = this.#values.get(successor) !== undefined && !entries.has(successor);
+          return [name, isNeeded ? value : undefined] as const;
+        },
+      );
+      this.#toStore.list(new Map([...this.#values, ...replaced]), true);
       this.#instances = instancesToImport(this.mirrored, endpoints, entries);
       this.#toWeir.list(contents(this.#instances), isGapless);
     }
@@ -384,6 +401,15 @@ export class ServiceMirror {
       if (this.#unseenWrites.has(name))
         this.#unseenWrites.set(name, this.#options.clock.nowMs() + WRITE_VISIBLE_MS);
     }
+  }
+
+  #ownEntries(): StoredEntries {
+    const entries = this.#entries ?? new Map<string, string>();
+    const inherited = inheritedEntries(this.mirrored, this.#endpoints ?? [], entries);
+    return new Map([
+      ...exportedEntries(this.mirrored, entries),
+      ...inherited.map(({ name, value }) => [name, value] as const),
+    ]);
   }
 
   #mirroredEndpoints(): ReadonlyMap<string, Endpoint> {

@@ -10,6 +10,7 @@ import { pause } from "../../shared/timing/pause.ts";
 import { repeatEvery } from "../../shared/timing/repeat.ts";
 import { ClientCacheWait } from "./client-cache-wait.ts";
 import type { MirrorSettings } from "./config.ts";
+import { MIRROR_ENTRY_PREFIX } from "./core/entry-formats.ts";
 import { type MirroredService, mirrorEntryPrefix } from "./core/mirrored-service.ts";
 import type { ServiceMigrationProgress } from "./core/service-move.ts";
 import type { ExternalRegistry, StoreFolder } from "./entry-store.ts";
@@ -23,6 +24,9 @@ const REMOVED_CHECK_MS = 100;
 
 /** How long a removal waits for an unreachable control plane, or retries what a registry refuses. */
 const REMOVAL_PATIENCE_MS = 5_000;
+
+/** How long a mirror waits for its mesh's ID before it connects to the external registry, only to renew leases there. */
+const IDENTIFY_MS = 3_000;
 
 /** The renewal interval, which is a fifth of a mirrored instance's lease. */
 const RENEW_MS = 60_000;
@@ -39,7 +43,11 @@ export class Mirror {
   readonly #link: RegistryReconnector;
   readonly #replica: WatchedReplica;
   readonly #isRemoval: boolean;
-  #isReadingMode = false;
+  /** The mesh's name or ID; `undefined` until a replica has answered, and `""` while the replicas report no ID. */
+  #mesh: string | undefined;
+  #isReadingMesh = false;
+  #isLinked = false;
+  #isStopped = false;
   #cancels: readonly (() => void)[] = [];
 
   /** @param task identifies the mirrors that can replace each other in a drain */
@@ -50,6 +58,7 @@ export class Mirror {
     const { direction, isRemoval } = config;
     const cacheWait = new ClientCacheWait(config.clientCacheMs, log);
     this.#isRemoval = isRemoval;
+    this.#mesh = config.mesh;
     const keyOf = ({ namespace, service }: MirroredService) => serviceKey(namespace, service);
     this.#services = mirroredServices(config).map(
       (mirrored) =>
@@ -97,7 +106,9 @@ export class Mirror {
           retiredOf: (key) => mirrorsOf(key).flatMap(({ holds }) => holds.retired),
         },
         onConnection: ({ isConnected }) => {
-          if (isConnected) for (const service of this.#services) service.weirFound();
+          if (!isConnected) return;
+          for (const service of this.#services) service.weirFound();
+          void this.#readMesh();
         },
       },
     );
@@ -119,10 +130,12 @@ export class Mirror {
 
   start(): void {
     this.#watch.start();
-    this.#link.start();
     this.#cancels = [
+      this.#deps.clock.after(this.#mesh === undefined ? IDENTIFY_MS : 0, () => {
+        if (!this.#isLinked) this.#relink();
+      }),
       this.#every(CHECK_MS, (service) => service.work()),
-      repeatEvery(this.#deps.clock, CHECK_MS, () => void this.#readMeshMode()),
+      repeatEvery(this.#deps.clock, CHECK_MS, () => void this.#readMesh()),
       this.#every(RENEW_MS, (service) => void service.renew()),
     ];
   }
@@ -151,12 +164,18 @@ export class Mirror {
     if (entries.length > 0)
       log.warn(
         { entries },
-        "these entries remain, because they were mirrored with another service, namespace or --name",
+        "these entries remain, because they were mirrored for another mesh, service, namespace or --name",
       );
     if (!this.#watch.state.isConnected)
       log.warn(
         {},
         "the control plane is unreachable; imported instances stay in Weir until their leases expire, and drains wait for the mirror until you repeat the removal",
+      );
+    const unattributed = this.#services.flatMap((one) => one.unattributedEntries);
+    if (unattributed.length > 0)
+      log.error(
+        { entries: unattributed },
+        "only the control plane can tell which entries are this mesh's; start it, or repeat the removal with the entries' mesh ID: --name mesh-ID",
       );
     const paths = this.#services
       .filter((one) => !one.isGoneFromStore || one.isRefusedByWeir)
@@ -168,6 +187,7 @@ export class Mirror {
 
   /** Stops without removing any mirrored entries, so that the next mirror can take over. */
   async stop(): Promise<void> {
+    this.#isStopped = true;
     for (const cancel of this.#cancels) cancel();
     this.#link.stop();
     // A goodbye would let drains succeed at once, although the entries remain.
@@ -177,21 +197,40 @@ export class Mirror {
     this.#replica.close();
   }
 
-  /** Polls the mode, because the watch does not carry it, and a mirror with a bearer token receives no trust updates. */
-  async #readMeshMode(): Promise<void> {
-    if (this.#isReadingMode || !this.#services.some((one) => one.needsMeshMode)) return;
-    this.#isReadingMode = true;
+  /**
+   * Polls the mesh's ID and mode, because the watch carries neither, and a mirror with a bearer token receives no trust updates.
+   * The first ID is kept, so that the mirror still removes its entries after the control plane has lost its state.
+   */
+  async #readMesh(): Promise<void> {
+    const isNeeded = !this.#mesh || this.#services.some((one) => one.needsMeshMode);
+    if (this.#isReadingMesh || !isNeeded) return;
+    this.#isReadingMesh = true;
     try {
       const caller = await this.#replica.api?.rights.getCaller({});
-      if (caller !== undefined) for (const one of this.#services) one.meshModeRead(caller.mode);
+      if (caller === undefined || this.#isStopped) return;
+      if (!this.#mesh && caller.meshId !== this.#mesh) {
+        this.#mesh = caller.meshId;
+        for (const { mirrored } of this.#services)
+          Object.assign(mirrored, namingOf(this.#mesh, mirrored));
+        this.#relink();
+      }
+      for (const one of this.#services) one.meshModeRead(caller.mode);
     } catch (error) {
       this.#deps.log.warn(
         { problem: errorMessage(error) },
-        "cannot read the mesh's security mode; trying again",
+        "cannot read the mesh's ID and security mode; trying again",
       );
     } finally {
-      this.#isReadingMode = false;
+      this.#isReadingMesh = false;
     }
+  }
+
+  /** Opens a new session with the external registry, because a session's leases depend on the entry names. */
+  #relink(): void {
+    this.#isLinked = true;
+    this.#link.stop();
+    for (const one of this.#services) one.storeLost();
+    this.#link.start();
   }
 
   #every(periodMs: number, task: (service: ServiceMirror) => void): () => void {
@@ -213,7 +252,17 @@ export function mirroredServices({
 }: MirrorSettings): (MirroredService & StoreFolder)[] {
   const isNeverFilled = isRemoval || direction === "from";
   return pairs.map((pair) => {
-    const mark = mirrorEntryPrefix(mesh, pair.namespace, pair.service, format.prefix);
-    return { ...pair, registry, mark, format, isFormatGiven, isNeverFilled, readersMachine };
+    const naming = namingOf(mesh, { ...pair, format });
+    return { ...pair, ...naming, registry, format, isFormatGiven, isNeverFilled, readersMachine };
   });
+}
+
+function namingOf(
+  mesh: string | undefined,
+  { namespace, service, format }: Pick<MirroredService, "namespace" | "service" | "format">,
+): Pick<MirroredService, "mark" | "isUnidentified"> {
+  if (mesh === undefined)
+    return { mark: `${format.prefix}${MIRROR_ENTRY_PREFIX}`, isUnidentified: true };
+  const mark = mirrorEntryPrefix(mesh, namespace, service, format.prefix);
+  return { mark, isUnidentified: false };
 }

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { consulStore } from "../../../src/apps/mirror/io/registries/consul-store.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
+import { freeAddress } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
@@ -21,7 +22,7 @@ function consulAt(address = "") {
     expect(ok).toBe(true);
   };
   return {
-    register: () => put("register", SHOP),
+    register: (service = SHOP) => put("register", service),
     deregister: () => put(`deregister/${SHOP.ID}`),
     /** Returns `port tags` for each passing instance. */
     async find(service: string): Promise<string> {
@@ -102,6 +103,37 @@ test("during a migration, Eureka clients find the instances of both registries u
   await migration.end("SIGTERM");
   expect(await aMigration([...command, "--remove"]).exited).toBe(0);
   expect([await listed(there), await listed(here)]).toEqual([[all[0]], [all[1]]]);
+});
+
+test("two meshes that migrate from one Consul keep each other's entries, even for one instance id", async () => {
+  const [old, first, second] = await Promise.all([
+    aControlPlaneServer({ consul: "127.0.0.1:0" }),
+    aControlPlaneServer(),
+    aControlPlaneServer(),
+  ]);
+  const there = consulAt(old.compatListeners.consul);
+  const listed = async () => (await there.find("orders")).split(",").sort().join();
+  const from = ["consul", "--from", `http://${old.compatListeners.consul}`, "--server"];
+  const api = await registerEndpoint(first.address, "a", 8081);
+  await registerEndpoint(second.address, "a", 8082);
+  // Release 0.4 wrote these entries, for the first mesh and for a third one.
+  await there.register({ ...SHOP, Name: "orders", ID: "weir:default.orders:a", Port: 8081 });
+  await there.register({ ...SHOP, Name: "orders", ID: "weir:default.orders:b", Port: 8083 });
+  const running = [first, second].map(({ address }) => aMigration([...from, address, "--run"]));
+  await waitUntil(async () => expect(await listed()).toBe("8081,8082,8083 v1"));
+  await Promise.all(running.map((one) => one.end("SIGTERM")));
+
+  expect(await aMigration([...from, second.address, "--remove"]).exited).toBe(0);
+  expect(await listed()).toBe("8081,8083 v1");
+
+  const { meshId } = await api.rights.getCaller({});
+  const withoutWeir = [...from, await freeAddress(), "--remove"];
+  const refused = aMigration(withoutWeir);
+  expect(await refused.exited).toBe(1);
+  expect(refused.stdout + refused.stderr).toContain(meshId);
+  expect(await listed()).toBe("8081,8083 v1");
+  expect(await aMigration([...withoutWeir, "--name", meshId]).exited).toBe(0);
+  expect(await listed()).toBe("8083 v1");
 });
 
 test("a removal also ends the drains' wait for a service that has no instance left", async () => {

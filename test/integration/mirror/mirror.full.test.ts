@@ -60,7 +60,7 @@ for (const { kind, isInstalled, start, folder, theirs } of REGISTRIES) {
         waitUntil(`Weir lists ${weir}, ${kind} lists ${entries}`, async () => {
           return (await inWeir()) === weir && (await inOther()) === entries;
         });
-      const mark = "weir:default.orders:";
+      const mark = `weir:${(await api.rights.getCaller({})).meshId}.default.orders:`;
       const lease = (instanceId: string) => ({
         namespace: "default",
         service: "orders",

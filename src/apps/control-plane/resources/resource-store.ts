@@ -15,6 +15,8 @@ export interface ResourceChange
  */
 export interface ResourceStore {
   readonly state: PolicyStoreState;
+  /** See `SavedResources`. It is 0 until a shared store has been read. */
+  readonly identity: number;
   /** Do not hold on to this object: a shared store replaces it after each full read. */
   readonly history: Omit<ResourceHistory, "record" | "forget">;
   content(): SavedResources;

@@ -15,13 +15,24 @@ const DEFAULT_WITHIN_SECONDS = 600;
 
 const VERBS: readonly string[] = [...GRANTED_VERBS, "identity"];
 
+interface RightsParts {
+  readonly rights: Rights;
+  readonly clock: Clock;
+  readonly replicaId: string;
+  readonly resources: { readonly store: { readonly identity: number } };
+}
+
 /** A caller may always query its own rights, to learn why it was denied. */
 export function rightsAccess(
   guard: Guard,
-  { rights, clock, replicaId }: { rights: Rights; clock: Clock; replicaId: string },
+  { rights, clock, replicaId, resources }: RightsParts,
 ): RightsService {
   return {
-    caller: (caller) => describe(rights, caller),
+    caller(caller) {
+      const { identity } = resources.store;
+      const meshId = identity === 0 ? "" : `mesh-${identity.toString(36)}`;
+      return { ...describe(rights, caller), meshId };
+    },
     verdict(caller, { verb, target, identity }) {
       if (identity !== "") guard.allowAll(caller, "inspect");
       const asked = identity === "" ? caller : { name: idIn(rights, identity), peer: "" };
@@ -44,7 +55,7 @@ export function rightsAccess(
 function describe(
   { rules, usage }: Rights,
   caller: Principal,
-): ReturnType<RightsService["caller"]> {
+): Omit<ReturnType<RightsService["caller"]>, "meshId"> {
   const known = { identity: caller.name, holder: caller.holder ?? "", mode: rules?.mode ?? "" };
   const right = `${GRANTED_VERBS.join(", ")} on *`;
   if (rules === undefined) {

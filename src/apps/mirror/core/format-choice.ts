@@ -1,5 +1,6 @@
 import { ENTRY_FORMATS, recognizeFormat } from "./entry-formats.ts";
 import {
+  earlierEntries,
   exportedEntries,
   isMirrorEntry,
   type MirroredService,
@@ -41,7 +42,8 @@ export function chooseFormat(
     return {
       refusal: "Dubbo's interface-level discovery is not supported; mirror /services/APPLICATION",
     };
-  const own = formatsIn(configured, exportedEntries(mirrored, entries)).keys();
+  const written = [exportedEntries(mirrored, entries), earlierEntries(mirrored, entries)];
+  const own = written.flatMap((some) => [...formatsIn(configured, some).keys()]);
   const candidates = [former, ...own, isFormatGiven ? configured : undefined];
   const established = candidates.find((one) => one !== undefined && isAllowed(mirrored, one));
   const used = formatsIn(configured, foreign);

@@ -42,6 +42,8 @@ export interface MirroredService {
   readonly registry: string;
   /** The name prefix of the entries written for this service; see `mirrorEntryPrefix`. */
   readonly mark: string;
+  /** Whether the mirror does not know its mesh yet. `mark` then covers the entries of all meshes, and none may change. */
+  readonly isUnidentified?: boolean;
   readonly format: EntryFormat;
   /** Whether the user chose `format`. Otherwise it is only the default for an empty folder. */
   readonly isFormatGiven?: boolean;
@@ -57,7 +59,10 @@ export type StoredEntries = ReadonlyMap<string, string>;
 /** The value of an entry whose content the mirror may not read. */
 export const FORBIDDEN_VALUE = "\0forbidden";
 
-/** @param mesh the mesh's name, which separates meshes that share a folder; empty if there is only one mesh */
+/** Matches the mesh's ID in an entry name. The control plane derives the ID from a time, so a later ID is larger. */
+const MESH_ID = /(?<=^(?:member_)?weir:)mesh-([0-9a-z]{8,11})\.(?=[^.:]+\.[^.:]+:)/;
+
+/** @param mesh the mesh's name or ID, which separates meshes that share a folder; empty if its replicas report no ID */
 export function mirrorEntryPrefix(
   mesh: string,
   namespace: string,
@@ -110,6 +115,38 @@ export function whyUnwritable(to: MirroredService, endpoint: Endpoint): string |
 /** Returns the folder's entries that were copied from this Weir service. */
 export function exportedEntries({ mark }: MirroredService, entries: StoredEntries): StoredEntries {
   return new Map([...entries].filter(([name]) => name.startsWith(mark)));
+}
+
+/**
+ * Returns the service's entries that have no mesh ID, or an earlier one. They belong to another mesh, or to this mesh
+ * before an upgrade or a loss of its resources. Later IDs are left out, so that two mirrors never replace each other.
+ */
+export function earlierEntries({ mark }: MirroredService, entries: StoredEntries): StoredEntries {
+  const ageOf = (name: string): number => Number.parseInt(MESH_ID.exec(name)?.[1] ?? "0", 36);
+  const plain = mark.replace(MESH_ID, "");
+  return new Map(
+    [...entries].filter(
+      ([name]) => name.replace(MESH_ID, "").startsWith(plain) && ageOf(name) < ageOf(mark),
+    ),
+  );
+}
+
+/** Returns the earlier entries that have the id and address of one of this mesh's instances, each with its name now. */
+export function inheritedEntries(
+  to: MirroredService,
+  endpoints: readonly Endpoint[],
+  entries: StoredEntries,
+): { readonly name: string; readonly value: string; readonly successor: string }[] {
+  const earlier = [...earlierEntries(to, entries)];
+  if (earlier.length === 0) return [];
+  const byId = new Map<string, Endpoint>(endpoints.map((one) => [one.id, one]));
+  return earlier.flatMap(([name, value]) => {
+    const endpoint = byId.get(name.split(":").slice(2).join(":"));
+    const entry = recognizeFormat(to.format, name, value)?.read(value);
+    if (endpoint === undefined || entry === undefined || isMirrored(to, endpoint)) return [];
+    const isSame = endpointAddressKeys(endpoint).includes(instanceAddressKey(entry));
+    return isSame ? [{ name, value, successor: `${to.mark}${endpoint.id}` }] : [];
+  });
 }
 
 /** Returns the instances to register in Weir for the folder's entries that no mirror wrote. */

@@ -49,6 +49,11 @@ export interface GetCallerResponse {
    * restriction applies.
    */
   addresses: string[];
+  /**
+   * The ID of the mesh: `mesh-`, followed by the identity of its resource store in base 36. It grows when that store is
+   * replaced or repaired. The field is empty until the replica has read the store.
+   */
+  meshId: string;
 }
 
 /** A permission that a caller holds. */
@@ -158,7 +163,7 @@ export const GetCallerRequest: MessageFns<GetCallerRequest> = {
 };
 
 function createBaseGetCallerResponse(): GetCallerResponse {
-  return { identity: "", role: "", holder: "", mode: "", rights: [], quotas: [], addresses: [] };
+  return { identity: "", role: "", holder: "", mode: "", rights: [], quotas: [], addresses: [], meshId: "" };
 }
 
 export const GetCallerResponse: MessageFns<GetCallerResponse> = {
@@ -183,6 +188,9 @@ export const GetCallerResponse: MessageFns<GetCallerResponse> = {
     }
     for (const v of message.addresses) {
       writer.uint32(58).string(v!);
+    }
+    if (message.meshId !== "") {
+      writer.uint32(66).string(message.meshId);
     }
     return writer;
   },
@@ -254,6 +262,14 @@ export const GetCallerResponse: MessageFns<GetCallerResponse> = {
             }
 
             message.addresses.push(reader.string());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.meshId = reader.string();
             continue;
           }
         }

@@ -31,7 +31,7 @@ interface Write extends PromiseWithResolvers<Revision> {
 export class LocalStore implements ResourceStore {
   readonly state: PolicyStoreState;
   readonly history: ResourceHistory;
-  readonly #identity: number;
+  readonly identity: number;
   readonly #clock: Clock;
   readonly #persist: LocalStoreOptions["persist"];
   readonly #listeners = new Set<(key: ResourceKey) => void>();
@@ -43,13 +43,13 @@ export class LocalStore implements ResourceStore {
   constructor({ clock, saved, state, persist }: LocalStoreOptions) {
     this.state = state;
     this.history = new ResourceHistory(saved.revisions);
-    this.#identity = saved.identity;
+    this.identity = saved.identity;
     this.#clock = clock;
     this.#persist = persist;
   }
 
   content(): SavedResources {
-    return { identity: this.#identity, revisions: this.history.revisions() };
+    return { identity: this.identity, revisions: this.history.revisions() };
   }
 
   watch(listener: (key: ResourceKey) => void): () => void {
@@ -97,13 +97,13 @@ export class LocalStore implements ResourceStore {
     const { history } = this;
     const changedAtMs = this.#clock.wallMs();
     const revisions = [...batch.values()].map(({ change: { expected: _, ...change } }, i) =>
-      assignRevision({ ...change, changedAtMs }, history.lastRevision + 1 + i, this.#identity),
+      assignRevision({ ...change, changedAtMs }, history.lastRevision + 1 + i, this.identity),
     );
     for (const { key } of findClearableDeletions(history.latest(), changedAtMs))
       history.forget(key);
     try {
       await this.#persist(() => ({
-        identity: this.#identity,
+        identity: this.identity,
         revisions: [...history.revisions(), ...revisions],
       }));
     } catch (error) {

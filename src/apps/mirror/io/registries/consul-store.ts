@@ -159,10 +159,12 @@ class ConsulSession implements StoreSession {
     });
   }
 
-  /** Renews the TTL checks of the entries that mirrors wrote. */
+  /** Renews the TTL checks of the entries that this mesh's mirrors wrote, so that those of a former mesh expire. */
   async #report(): Promise<void> {
-    const names = [...this.#answered.values()].flatMap((entries) => [...entries.keys()]);
-    for (const id of names.filter((name) => name.startsWith(MIRROR_ENTRY_PREFIX))) {
+    const ids = [...this.#answered].flatMap(([{ mark }, entries]) =>
+      [...entries.keys()].filter((name) => name.startsWith(mark)),
+    );
+    for (const id of ids) {
       const path = `/v1/agent/check/pass/${encodeURIComponent(`service:${id}`)}`;
       // Ignore failures: the entry belongs to another agent, or was just removed, which the watch reports.
       await this.#client.send("PUT", path).catch(() => undefined);
