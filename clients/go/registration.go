@@ -324,9 +324,9 @@ func (i Instance) message(ctx context.Context, plane *ControlPlane) (*api.Instan
 		if i.Address, err = plane.awaitOwnAddress(ctx); err != nil {
 			return nil, err
 		}
-		if net.ParseIP(i.Address).IsLoopback() {
-			registrationID += machineTag()
-		}
+	}
+	if i.Address == "localhost" || net.ParseIP(i.Address).IsLoopback() {
+		registrationID += machineTag()
 	}
 	address := &api.Address{Target: &api.Address_Ip{Ip: i.Address}}
 	if net.ParseIP(i.Address) == nil {

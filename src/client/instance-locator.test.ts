@@ -53,7 +53,8 @@ test.each([
   ["localhost:7400", "auto", "127.0.0.1 a1"],
   ["10.0.0.7:7400", "auto", "10.0.0.7"],
   ["cp:7400", "auto", "10.0.0.7"],
-  ["cp:7400", "127.0.0.1", "127.0.0.1"],
+  ["cp:7400", "127.0.0.1", "127.0.0.1 a1"],
+  ["cp:7400", "localhost", "localhost a1"],
   ["gone:7400", "web-1", "web-1"],
 ])(
   "with control planes %s, the configured instance address %s resolves to %s",

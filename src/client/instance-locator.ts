@@ -1,4 +1,5 @@
 import { isLoopback, isThisMachine } from "../shared/core/loopback.ts";
+import { machineFor } from "../shared/core/machine-tag.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { LocalNetwork } from "../shared/network/local-network-types.ts";
 import type { ProbeResult, Prober } from "../shared/probe/prober.ts";
@@ -42,7 +43,7 @@ export class InstanceAddressFinder {
     this.#searches.set(local.key, abort);
     const search = { signal: abort.signal, located };
     const { addressChoice } = local;
-    if (addressChoice === undefined) this.#lookFor(local, search);
+    if (addressChoice === undefined) this.#lookFor(this.#tagged(local), search);
     else if (this.#options.controlPlanes.every(isLoopback))
       this.#lookFor(this.#at(local, LOOPBACK), search);
     else this.#choose(local, addressChoice, search, true);
@@ -125,11 +126,14 @@ export class InstanceAddressFinder {
   }
 
   #at(local: LocalInstance, value: string): LocalInstance {
-    return {
+    return this.#tagged({
       ...probedAt(local, local.programHost ?? value),
       instance: { ...local.instance, address: { kind: "ip", value } },
-      machine: isThisMachine(value) ? this.#options.network.machine : "",
-    };
+    });
+  }
+
+  #tagged(local: LocalInstance): LocalInstance {
+    return { ...local, machine: machineFor(local.instance.address, this.#options.network.machine) };
   }
 }
 

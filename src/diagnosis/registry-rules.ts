@@ -35,7 +35,7 @@ export const REGISTRY_RULES: readonly DiagnosisRule[] = [
     id: "loopback-address",
     severity: "warning",
     title: "An instance is registered with a loopback address, but agents run on other machines",
-    why: "A remote agent that uses the loopback address connects to its own machine instead of the instance.",
+    why: "Agents on other machines cannot reach the instance.",
     find: (facts) => {
       if (facts.services === undefined || facts.agents === undefined) return undefined;
       const elsewhere = facts.agents.filter(

@@ -162,7 +162,6 @@ async function atOwnAddress(
   return {
     ...given,
     instance: { ...local.instance, address },
-    machine: isThisMachine(address.value) ? network.machine : "",
     inbound: `${listenHost(address, network)}:0`,
   };
 }

@@ -8,8 +8,8 @@ import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import type { ServiceList } from "../../src/discovery/watch-service.ts";
 import { EventCounter } from "../../src/shared/core/event-counter.ts";
 import { NO_LOCALITY } from "../../src/shared/core/instance.ts";
-import { withMachineTag } from "../../src/shared/core/machine-tag.ts";
-import type { RegistrationId } from "../../src/shared/core/names.ts";
+import { isForeignLoopback, withMachineTag } from "../../src/shared/core/machine-tag.ts";
+import { type RegistrationId, serviceKey } from "../../src/shared/core/names.ts";
 import type { Principal } from "../../src/shared/listener/authorizer.ts";
 import { TestConsul } from "../support/control-plane/consul-listener.ts";
 import {
@@ -113,12 +113,12 @@ const READERS: Readonly<Record<string, Read>> = {
 
 const [OWN, OTHER, LAPTOP] = ["a1", "b2", "c3"];
 
-function aReplica() {
+function aReplica(isInContainer = true) {
   const clock = new FakeClock();
   const machine = {
     machine: OWN,
     has: (ip: string) => ip === "10.0.0.1",
-    containerHost: "172.17.0.1",
+    containerHost: isInContainer ? "172.17.0.1" : undefined,
   };
   const plane = aControlPlane(clock, { host: { ...emptyServerHost, machine } });
   clock.advance(10);
@@ -139,7 +139,7 @@ function aReplica() {
 }
 
 test.each(Object.keys(READERS))(
-  "%s lists a chosen loopback address only for readers on its machine, and an explicit one for all",
+  "%s lists a loopback address only for readers on its machine, unless that machine is unknown",
   async (name) => {
     const { plane, clock, register } = aReplica();
     register("127.0.0.11", OWN, "127.0.0.1:1");
@@ -159,6 +159,77 @@ test.each(Object.keys(READERS))(
     expect(await seenFrom("127.0.0.1:9")).toEqual([11, 13, 14]);
   },
 );
+
+type Write = (plane: ControlPlane, clock: FakeClock) => (caller: Principal, ip: string) => unknown;
+
+/** The clients that send no registration id, and therefore no machine tag. */
+const WRITERS: Readonly<Record<string, Write>> = {
+  Consul: (plane, clock) => {
+    const api = new TestConsul(plane, clock);
+    return (caller, ip) => {
+      api.caller = caller;
+      const service = { Name: "orders", ID: ip, Address: ip, Port: 80 };
+      return api.put("/v1/agent/service/register", service);
+    };
+  },
+  Eureka: (plane) => (caller, ip) => {
+    const instance = { hostName: ip, status: "UP", port: { $: 80, "@enabled": "true" } };
+    const request = requestOf(caller, "/eureka/apps/ORDERS", JSON.stringify({ instance }));
+    return eurekaApi(plane.access.registry)(request);
+  },
+  Nacos: (plane, clock) => (caller, ip) => {
+    const target = `/nacos/v1/ns/instance?serviceName=orders&ip=${ip}&port=80`;
+    const request = { ...requestOf(caller, target), method: "POST" };
+    return nacosHttpApi(plane.access.registry, clock)(request);
+  },
+  Register: (plane) => (caller, value) =>
+    plane.access.registry.register(caller, () =>
+      aRegisterInput({
+        id: value,
+        address: { kind: "ip", value },
+        registrationId: "" as RegistrationId,
+        generation: 0,
+      }),
+    ),
+};
+
+describe.each(Object.keys(WRITERS))("a loopback address that is registered through %s", (name) => {
+  async function registered(isInContainer: boolean) {
+    const { plane, clock } = aReplica(isInContainer);
+    const write = WRITERS[name]?.(plane, clock) ?? expect.unreachable();
+    const remote = { name: "anonymous", peer: "10.0.0.2:1" };
+    await write(remote, "10.0.0.2");
+    await write(remote, "127.0.0.12");
+    await write({ name: "anonymous", peer: "127.0.0.1:1" }, "127.0.0.11");
+    clock.advance(10);
+    const read = consul("/v1/health/service/orders")(plane, clock);
+    const endpoints = plane.discovery.find(serviceKey("default", "orders"))?.endpoints() ?? [];
+    return {
+      async readerAt(peer: string): Promise<string[]> {
+        const entries = JSON.parse(await read({ name: "anonymous", peer }));
+        return entries.map((one: { Service: { Address: string } }) => one.Service.Address).sort();
+      },
+      agentOn: (machine: string): string[] =>
+        endpoints
+          .filter((one) => !isForeignLoopback(one, machine))
+          .map(({ address }) => address.value)
+          .sort(),
+    };
+  }
+
+  test("reaches no reader or agent on another machine", async () => {
+    const { readerAt, agentOn } = await registered(false);
+    const [local, remote] = [["10.0.0.2", "127.0.0.11"], ["10.0.0.2"]];
+    expect([await readerAt("127.0.0.1:9"), agentOn(OWN)]).toEqual([local, local]);
+    expect([await readerAt("10.0.0.3:9"), agentOn(OTHER)]).toEqual([remote, remote]);
+  });
+
+  test("still reaches the host of a replica's container", async () => {
+    const { readerAt, agentOn } = await registered(true);
+    const all = ["10.0.0.2", "127.0.0.11", "127.0.0.12"];
+    expect([await readerAt("172.17.0.1:9"), agentOn(OTHER)]).toEqual([all, all]);
+  });
+});
 
 describe("a client with a service's identity", () => {
   const staged = aCaller("staging/web");

@@ -73,7 +73,6 @@ def register(
             raise RegistrationError("INVALID_ARGUMENT", problem)
     warn_if_in_server(service, port)
     startup, deadline = current_startup.get(Startup()), time.monotonic() + timeout
-    is_chosen = not address
     address = address or startup.retry(lambda: own_address(control_plane), deadline)
     startup.retry(lambda: startup.check_port(address, port), deadline, lambda: 0.1)
     instance = types.Instance(
@@ -85,7 +84,7 @@ def register(
         weight=weight,
         priority=priority,
         metadata=metadata,
-        registration_id=f"{uuid.uuid4()}{machine_tag(address) if is_chosen else ''}",
+        registration_id=f"{uuid.uuid4()}{machine_tag(address)}",
     )
     return Registration(control_plane, instance, healthy, deadline - time.monotonic())
 

@@ -160,7 +160,7 @@ async function withOwnAddress(
   const route = await (await context.network()).routeTo(server).catch(() => undefined);
   if (route?.isLocal === false) {
     context.terminal.say(
-      `warning: callers on other machines reach their own machine at ${address.value}; for them, register auto:${port}`,
+      `warning: callers on other machines cannot reach ${address.value}; for them, register auto:${port}`,
     );
   }
   return where;

@@ -2,6 +2,7 @@ import type { Registration } from "../../client/attach-source.ts";
 import type { RegistrationView } from "../../client/local-registration.ts";
 import { renewIntervalMs } from "../../registry/core/lease.ts";
 import { formatAddress } from "../../shared/core/instance.ts";
+import { machineFor } from "../../shared/core/machine-tag.ts";
 import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
 import type { RegistrationWarning } from "../../shared/core/registration-warning.ts";
 import { accessSettingsOf, type ConnectionOptions, controlPlaneAddresses } from "./connection.ts";
@@ -62,6 +63,7 @@ export async function stayRegistered(
     else if (view.reason !== trouble) terminal.say(`${view.detail}; trying again`);
     trouble = view.reason;
   };
+  const machine = machineFor(address, (await context.network()).machine);
   const access = accessSettingsOf(context, options);
   const client = await context.client(controlPlaneAddresses(context, options), access);
   const session = client.registrations({
@@ -73,7 +75,13 @@ export async function stayRegistered(
       trouble ||= news.error?.code ?? "";
     },
   });
-  const local = { key: `${namespace}/${service}/${id}`, instance, defaults, probe: undefined };
+  const local = {
+    key: `${namespace}/${service}/${id}`,
+    instance,
+    defaults,
+    machine,
+    probe: undefined,
+  };
   session.add(local);
   const signal = await Promise.race([signals.stop(), failure.promise]).catch(
     async (error: unknown) => {

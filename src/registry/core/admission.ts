@@ -34,6 +34,8 @@ export interface RegisterInput {
   readonly unansweredMs?: number;
   /** The time since the application's process started, if the client is another process. */
   readonly processAgeMs?: number;
+  /** The client's machine tag, for a loopback address in a registration without an id. */
+  readonly machine?: string;
   /** See `Attachment.isProvisional`. */
   readonly isProvisional?: boolean;
 }

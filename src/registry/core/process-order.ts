@@ -1,6 +1,6 @@
 import { hash64 } from "../../shared/core/hash.ts";
 import { formatAddress, type Instance } from "../../shared/core/instance.ts";
-import { machineOf, withMachineTag } from "../../shared/core/machine-tag.ts";
+import { machineFor, machineOf, withMachineTag } from "../../shared/core/machine-tag.ts";
 import type { RegistrationId, ServiceKey } from "../../shared/core/names.ts";
 import {
   compareProcesses,
@@ -50,6 +50,7 @@ export function chooseRegistrationId(
   instance: Instance,
   state: InstanceState,
   claim: RegistrationClaim,
+  machine = "",
 ): RegistrationIdChoice {
   const { registrationId } = instance;
   const holder = servedProcessOf(state);
@@ -57,7 +58,8 @@ export function chooseRegistrationId(
     const isRepeated =
       holder?.registrationId.startsWith(DERIVED) === true &&
       isSamePlace(holder.attachment.instance, instance);
-    return { registrationId: isRepeated ? holder.registrationId : derive(key, instance, state) };
+    if (isRepeated) return { registrationId: holder.registrationId };
+    return { registrationId: derive(key, instance, state, machineFor(instance.address, machine)) };
   }
   const [newest] = state;
   const startHlc = startOfSuperseded(registrationId, state, claim);
@@ -77,7 +79,10 @@ export function chooseRegistrationId(
     if (holderStartHlc >= startHlc && !isSilent) return { registrationId };
   }
   const mark = `r${startHlc.toString(36).padStart(11, "0")}`;
-  return { registrationId: derive(key, instance, state, mark), returnsAtHlc: newest.firstHlc + 1 };
+  return {
+    registrationId: derive(key, instance, state, machineOf(registrationId), mark),
+    returnsAtHlc: newest.firstHlc + 1,
+  };
 }
 
 /** Whether a later process may be live at an unreachable replica. Only its journaled drain state is known here. */
@@ -122,6 +127,7 @@ function derive(
   key: ServiceKey,
   instance: Instance,
   state: InstanceState,
+  machine: string,
   mark = "",
 ): RegistrationId {
   const ports = instance.ports.map(({ name, port }) => `${name}:${port}`).join(",");
@@ -131,7 +137,7 @@ function derive(
   if (state.length > MAX_FORMER_PROCESSES) attempt = `${attempt}/${state[0]?.registrationId}`;
   for (;;) {
     const derived = `${DERIVED}${mark}${hash64(attempt).toString(16)}`;
-    const id = withMachineTag(derived, machineOf(instance.registrationId)) as RegistrationId;
+    const id = withMachineTag(derived, machine) as RegistrationId;
     const known = state.find(({ registrationId }) => registrationId === id);
     if (known?.end === undefined || known.attachment !== undefined) return id;
     // This id has ended too, so derive another. Append to `attempt`, because several ids may share an end time.

@@ -1,6 +1,7 @@
 import type { RemovalReason } from "../../shared/core/endpoint.ts";
 import type { Health, Instance } from "../../shared/core/instance.ts";
 import { invariant } from "../../shared/core/invariant.ts";
+import { machineOf } from "../../shared/core/machine-tag.ts";
 import {
   type InstanceId,
   type RegistrationId,
@@ -147,6 +148,7 @@ export class Registry {
       instance,
       state,
       claim,
+      input.machine,
     );
     const known = state.find((process) => process.registrationId === registrationId);
     // Trust the client's claimed registration time only for the id that it sent, not for a derived id.
@@ -419,7 +421,13 @@ export class Registry {
     if (own === undefined || repeatedHlc === undefined) return;
     if (!wasResentAfterEnd(own, this.stateOf(service, id), repeatedHlc)) return;
     const instance = { ...own.instance, registrationId: "", generation: 0 } as ValidInstance;
-    this.register({ instance, defaults: own.defaults }, () => own.group, time, repeatedHlc);
+    const machine = machineOf(own.instance.registrationId);
+    this.register(
+      { instance, defaults: own.defaults, machine },
+      () => own.group,
+      time,
+      repeatedHlc,
+    );
   }
 
   #amend(record: InstanceRecord, change: Partial<Attachment>, group = record.group): void {

@@ -1,11 +1,20 @@
 import type { Endpoint } from "./endpoint.ts";
+import type { Address } from "./instance.ts";
 import { isThisMachine } from "./loopback.ts";
 
 /**
- * Introduces the machine tag at the end of a registration id, which marks a default loopback address as valid on one
+ * Introduces the machine tag at the end of a registration id, which marks a loopback address as valid on one
  * machine only. The tag is in the id because every release preserves the id, and it is not user data.
  */
 const MARK = "@machine-";
+
+/** The tag of a loopback address on a machine that the replica cannot identify. No caller has this tag. */
+export const UNIDENTIFIED_MACHINE = "0";
+
+/** Returns the machine with which to tag an address; `""` if the address is valid on every machine. */
+export function machineFor({ value }: Address, machine: string): string {
+  return isThisMachine(value) ? machine : "";
+}
 
 /** @param machine `LocalNetwork.machine`; `""` adds no tag. */
 export function withMachineTag(registrationId: string, machine: string): string {

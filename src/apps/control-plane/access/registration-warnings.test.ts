@@ -34,6 +34,11 @@ test.each([
     expected: [],
   },
   { name: "loopback from another machine", instance: LOOPBACK, expected: ["loopback-address"] },
+  {
+    name: "loopback from an unidentified machine",
+    instance: { ...LOOPBACK, registrationId: "r@machine-0" as never },
+    expected: ["loopback-address"],
+  },
   { name: "loopback from this machine", instance: LOOPBACK, peer: "[::1]:4000", expected: [] },
 ])(
   "registering with $name produces the warnings $expected",

@@ -1,7 +1,7 @@
 import type { InstanceRecord } from "../../../registry/core/record.ts";
 import { withoutPort } from "../../../shared/core/host-port.ts";
 import { isThisMachine } from "../../../shared/core/loopback.ts";
-import { machineOf } from "../../../shared/core/machine-tag.ts";
+import { machineOf, UNIDENTIFIED_MACHINE } from "../../../shared/core/machine-tag.ts";
 import type { RegistrationWarning } from "../../../shared/core/registration-warning.ts";
 import type { DeliveredResource } from "../../../shared/core/resource.ts";
 import { transportRulesOf } from "../service-access/transport-rules.ts";
@@ -27,12 +27,14 @@ export function registrationWarnings(
     });
   }
   // A machine tag in the registration id means that the loopback address is intended for local callers only.
+  const machine = machineOf(endpoint.registrationId);
   const isLoopback =
-    isThisMachine(endpoint.address.value) && machineOf(endpoint.registrationId) === "";
+    isThisMachine(endpoint.address.value) && (machine === "" || machine === UNIDENTIFIED_MACHINE);
+  const callers = machine === "" ? "callers on other machines" : "callers";
   if (isLoopback && peer.includes(":") && !isThisMachine(withoutPort(peer))) {
     warnings.push({
       check: "loopback-address",
-      message: `callers on other machines cannot reach this instance at ${endpoint.address.value}; register an address that they can reach, such as ${withoutPort(peer)}`,
+      message: `${callers} cannot reach this instance at ${endpoint.address.value}; register an address that they can reach, such as ${withoutPort(peer)}`,
     });
   }
   return warnings;

@@ -51,12 +51,12 @@ export class Guard {
     isRepeated = false,
   ): InstanceRecord {
     try {
-      const input = read();
+      const input = { machine: this.places.of(caller.peer).machine, ...read() };
       const { namespace, service } = input.instance;
       if (!isRepeated) this.checkCanAuthorize(caller);
       this.#check(caller, { verb: "register", namespace, service });
       if (!isRepeated) this.checkNotImported(serviceKey(namespace, service));
-      this.places.registers(caller.peer, input.instance.registrationId);
+      if (!isRepeated) this.places.registers(caller.peer, input.instance.registrationId);
       return register(this.rights.rules ? this.#owned(caller, input, isRepeated) : input);
     } catch (error) {
       if (error instanceof MeshError) this.#options.refusals.add(error.code);

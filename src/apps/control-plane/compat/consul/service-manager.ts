@@ -278,6 +278,8 @@ export class ConsulServiceManager {
     const [result] = session.register([kept], () => ({
       ...toRegisterInput(registration, place, registry.replicaId),
       isProvisional,
+      // The session belongs to all callers of one name, wherever they are.
+      machine: registration.machine && registry.placeOf(caller).machine,
     }));
     if (result === undefined || result instanceof MeshError) throw result;
     kept.place = leaseOf(result);

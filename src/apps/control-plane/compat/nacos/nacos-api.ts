@@ -81,7 +81,7 @@ function connect(
     drain: sendAway,
     end: sendAway,
   });
-  const registrations = new NacosRegistrations(session, registry);
+  const registrations = new NacosRegistrations(session, registry, registry.placeOf(caller).machine);
   const subscriptions = new NacosSubscriptions(registry, clock, caller, sink);
   const connection: NacosConnection = {
     message: () => registrations.beat(),

@@ -2,6 +2,8 @@ import type { AttachSession, RegistryService } from "../../../../api/registry-se
 import type { SessionNoticeKind } from "../../../../registry/attach-sink.ts";
 import type { RegisterInput } from "../../../../registry/core/admission.ts";
 import type { LeaseKey } from "../../../../registry/core/registry.ts";
+import { isThisMachine } from "../../../../shared/core/loopback.ts";
+import { withMachineTag } from "../../../../shared/core/machine-tag.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../../../shared/core/names.ts";
 import { nacosInstanceId, registrationOf } from "./instances.ts";
@@ -35,8 +37,15 @@ export class NacosRegistrations {
   readonly #lost = new Map<string, LostInstance>();
 
   readonly #registry: Pick<RegistryService, "holderOf">;
+  readonly #machine: string;
 
-  constructor(session: AttachSession, registry: Pick<RegistryService, "holderOf">) {
+  /** @param machine the client's machine tag, for loopback addresses */
+  constructor(
+    session: AttachSession,
+    registry: Pick<RegistryService, "holderOf">,
+    machine: string,
+  ) {
+    this.#machine = machine;
     this.#session = session;
     this.#registry = registry;
   }
@@ -51,10 +60,11 @@ export class NacosRegistrations {
     const wanted = instances.map((instance) => {
       const id = nacosInstanceId(instance);
       const process = known.get(id)?.instance.registrationId ?? this.#drainedProcess(service, id);
+      const machine = isThisMachine(instance.ip) ? this.#machine : "";
       return registrationOf(
         service,
         name,
-        process ?? (crypto.randomUUID() as RegistrationId),
+        process ?? (withMachineTag(crypto.randomUUID(), machine) as RegistrationId),
         instance,
       );
     });
