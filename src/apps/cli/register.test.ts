@@ -51,8 +51,8 @@ describe("register", () => {
   });
 
   /** Starts the command, and accepts its registration. */
-  async function registered(flags = "") {
-    const ended = cli.run(`register orders 127.0.0.1:8081 --id orders-1${flags}`);
+  async function registered(flags = "", target = "10.0.0.7:8081") {
+    const ended = cli.run(`register orders ${target} --id orders-1${flags}`);
     await settled();
     cli.attachments.last.welcome();
     cli.attachments.last.accept();
@@ -76,6 +76,13 @@ describe("register", () => {
     expect(JSON.parse(cli.out)).toEqual({ ...JSON.parse(once.out), registrationId: "process-1" });
   });
 
+  test("`weir register` tags a loopback address with its machine", async () => {
+    const { ended, session } = await registered("", "127.0.0.1:8081");
+    cli.press("SIGTERM");
+    await ended;
+    expect(session.calls[0]).toBe("register process-1@machine-a1");
+  });
+
   test.each([
     ["SIGINT", 130],
     ["SIGTERM", 0],
@@ -87,7 +94,7 @@ describe("register", () => {
       expect(await ended).toBe(exit);
       expect(session.calls).toEqual(["register process-1", "deregister process-1"]);
       expect(cli.said).toBe(
-        "registered default/orders orders-1 at 127.0.0.1:8081, renewing every 5 s; Ctrl-C deregisters\n" +
+        "registered default/orders orders-1 at 10.0.0.7:8081, renewing every 5 s; Ctrl-C deregisters\n" +
           "draining orders-1 for up to 20s; a second Ctrl-C exits at once\n" +
           "deregistered orders-1\n",
       );
