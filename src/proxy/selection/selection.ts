@@ -2,7 +2,11 @@ import { needsTrial } from "../../balancing/core/endpoint-health.ts";
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import { isInSubset, type LabelSubset, narrowSubset } from "../../routing/core/label-subset.ts";
 import type { HeaderList } from "../../routing/core/message-changes.ts";
-import { type CallDestination, portNameFor } from "../../routing/core/port-choice.ts";
+import {
+  type CallDestination,
+  lacksDefaultPort,
+  portNameFor,
+} from "../../routing/core/port-choice.ts";
 import { pinnedPoolKey } from "../../routing/core/same-place.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
@@ -570,6 +574,8 @@ export class Selection<Request extends OutboundRequest> {
       this.#namedPort ??
       (destination && portNameFor(endpoint, traffic, destination, service.settings.port));
     if (this.#namedPort === undefined && lacksServicePort(service, endpoint, destination))
+      return undefined;
+    if ((port ?? service.settings.port) === undefined && lacksDefaultPort(endpoint))
       return undefined;
     const target = service.targetOf(endpoint, traffic, port);
     return target && destination?.instance !== undefined

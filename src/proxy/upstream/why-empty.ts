@@ -1,6 +1,8 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
 import { isForOtherNode } from "../../balancing/core/pod-locality.ts";
 import type { RoutingDecision } from "../../routing/core/decide.ts";
+import { isFoundPort } from "../../routing/core/found-ports.ts";
+import { lacksDefaultPort } from "../../routing/core/port-choice.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import type { Endpoint, EndpointState } from "../../shared/core/endpoint.ts";
 import type { PodPlace } from "../../shared/core/kubernetes-traffic.ts";
@@ -72,6 +74,12 @@ export function explainUnroutable(service: Service, decision: RoutingDecision | 
   const portless = port === undefined ? undefined : service.candidates.find(lacks)?.endpoint;
   if (portless !== undefined)
     return `endpoint ${portless.id} of ${service.key} has no port "${port}", which a rule names; correct the route`;
+  const unsure = service.candidates.find(({ endpoint }) => lacksDefaultPort(endpoint))?.endpoint;
+  if (unsure !== undefined && (port ?? service.settings.port) === undefined)
+    return `the container ${unsure.id} of ${service.key} has opened no listed port, and no setting selects among ${unsure.ports
+      .filter(isFoundPort)
+      .map(({ name }) => name)
+      .join(", ")}; write the right one first in its label weir.mesh/port`;
   if (decision?.backend.subset === undefined || service.candidates.length === 0)
     return explainNoEndpoints(service);
   const { backend, rule, rules } = decision;

@@ -1,4 +1,8 @@
-import { APP_PORTS_LABEL, CONTAINER_PORTS_LABEL } from "../../shared/core/agent-labels.ts";
+import {
+  APP_PORTS_LABEL,
+  CONTAINER_PORTS_LABEL,
+  DEFAULT_PORT_LABEL,
+} from "../../shared/core/agent-labels.ts";
 import type { Instance, Port, Protocol } from "../../shared/core/instance.ts";
 import { trafficOf } from "../../shared/core/kubernetes-traffic.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
@@ -103,6 +107,11 @@ export function missesContainer(
 ): boolean {
   if (destination?.exactFor !== service || !isContainer(endpoint)) return false;
   return portNumbered(endpoint, destination.calledPort ?? 0) === undefined;
+}
+
+/** Whether a call that selects no port would reach an arbitrary port of this container, or a closed one. */
+export function lacksDefaultPort({ metadata, ports }: PortsOf): boolean {
+  return ports.length > 1 && metadata.has(DEFAULT_PORT_LABEL);
 }
 
 /**

@@ -12,6 +12,9 @@ export const APP_PORTS_LABEL = "weir-ports";
 /** Marks a Docker container, and lists its own port numbers in the same way. Containers reach it at no other number. */
 export const CONTAINER_PORTS_LABEL = "weir-container-ports";
 
+/** Marks a container of which it is unknown at which port it takes the calls that name none. */
+export const DEFAULT_PORT_LABEL = "weir-default-port";
+
 /** The source address that a TCP application sees for mesh callers: `loopback`, `machine`, or a configured address. */
 export const SOURCE_ADDRESS_LABEL = "weir-source";
 export const SOURCE_LOOPBACK = "loopback";

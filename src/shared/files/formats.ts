@@ -44,6 +44,8 @@ export const KEY_SET_FILE: FileFormat = { magic: "weir-key-set", version: 1 };
 export const DOCKER_ADDRESSES_FILE: FileFormat = { magic: "weir-docker-addresses", version: 1 };
 /** The Weir labels and stop signals of the images of a Docker agent's containers, as JSON. */
 export const DOCKER_IMAGES_FILE: FileFormat = { magic: "weir-docker-images", version: 1 };
+/** The ports that the containers of each service have opened without listing them, as JSON. */
+export const DOCKER_PORTS_FILE: FileFormat = { magic: "weir-docker-ports", version: 1 };
 /** The registrations of a Docker agent's containers, as JSON. */
 export const DOCKER_REGISTRATIONS_FILE: FileFormat = {
   magic: "weir-docker-registrations",

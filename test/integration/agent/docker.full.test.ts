@@ -2,6 +2,7 @@ import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { connect, createServer } from "node:net";
 import { text } from "node:stream/consumers";
+import { setTimeout as delay } from "node:timers/promises";
 import { decode, encode } from "dns-packet";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { forwardDnsQuery } from "../../../src/apps/agent/docker/io/forward-dns.ts";
@@ -155,9 +156,10 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
       expect(choosePort(ports, traffic, undefined)?.name).toBe("main");
   });
 
-  test("gives callers that name no port the only found port, until a listed port opens", async () => {
-    const { cluster, engine, web, serve, lists, port, showProcess, registered } =
-      await aDockerHost();
+  /** Adds a caller that names no port, and containers that list the closed `port`, or no port. */
+  async function aHostWithUnlistedPorts(isListing = true) {
+    const host = await aDockerHost();
+    const { cluster, engine, web, serve, port, showProcess } = host;
     const listen = `127.0.0.1:${await freePort()}`;
     await anAgent(cluster.address, "", {
       listen,
@@ -165,64 +167,91 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     });
     const visit = (): Promise<string> =>
       postFrom({ ...web, address: "127.0.0.1" }, listen, { host: "orders.weir" });
-    const names = async (): Promise<string> =>
-      (await registered()).flatMap(({ ports }) => ports.map(({ name }) => name)).join();
-    const [actual, other] = [await freePort(), await freePort()];
-    const start = async (name: string, host: number, ageMs: number, open: number[]) => {
-      const container = engine.container(name, host, { service: "orders", port: `${port},auto` });
-      container.changes = { State: { StartedAt: new Date(Date.now() - ageMs).toISOString() } };
-      const setOpenPorts = showProcess(container);
-      setOpenPorts(open);
-      for (const at of open) await serve(container, at, (_, answer) => answer.end(`${name} ${at}`));
+    let lastHost = 2;
+    const start = async (name: string, first: number[], State: object = { Health: null }) => {
+      const labels = { service: "orders", port: isListing ? `${port},auto` : "auto" };
+      const container = engine.container(name, ++lastHost, labels);
+      container.changes = { State };
+      const [setOpenPorts, opened] = [showProcess(container), [] as number[]];
+      const open = async (...ports: number[]): Promise<void> => {
+        for (const at of ports)
+          await serve(container, at, (_, answer) => answer.end(`${name} ${at}`));
+        opened.push(...ports);
+        setOpenPorts(opened);
+      };
+      await open(...first);
       container.play("create", "start", "healthy");
-      await lists(`${name} healthy`);
-      return { container, setOpenPorts };
+      return { open, remove: () => container.play("exit", "remove") };
     };
+    return { ...host, visit, start, actual: await freePort(), other: await freePort() };
+  }
+
+  const overdue = () => ({ Health: null, StartedAt: new Date(Date.now() - 60_000).toISOString() });
+  const NAMES_THE_FIX = /^503 .*write the right one first in its label weir.mesh\/port/;
+
+  test("gives callers that name no port the only found port, until a listed port opens", async () => {
+    const { agent, startAgent, start, visit, lists, registered, port, actual, other } =
+      await aHostWithUnlistedPorts();
     // The listed port of a young process may still open.
-    const young = await start("young", 3, 0, [actual]);
-    expect(await names()).toBe(`main,auto-tcp-${actual}`);
-    young.container.play("exit", "remove");
+    const young = await start("young", [actual]);
+    await waitUntil(async () => expect(await visit()).toMatch(NAMES_THE_FIX));
+    young.remove();
 
-    const old = await start("old", 4, 60_000, [actual]);
+    const old = await start("old", [actual], overdue());
     await answers(visit, `200 old ${actual}`);
-    old.container.play("exit", "remove");
+    old.remove();
+    await agent.stop();
+    await startAgent();
 
-    const { container, setOpenPorts } = await start("next", 5, 0, [other, actual]);
-    expect(await names()).toBe(`auto-tcp-${actual},auto-tcp-${other}`);
-    await answers(visit, `200 next ${actual}`);
+    const next = await start("next", [other, actual]);
+    await lists("next healthy");
     const [before] = await registered();
-    await serve(container, port, (_, response) => response.end("listed"));
-    setOpenPorts([other, actual, port]);
-    await answers(visit, "200 listed");
+    expect(before?.ports[0]?.name).toBe(`auto-tcp-${actual}`);
+    await answers(visit, `200 next ${actual}`);
+    await next.open(port);
+    await answers(visit, `200 next ${port}`);
     expect((await registered())[0]?.registrationId).toBe(before?.registrationId);
   });
 
-  test.each(["container", "machine"])(
-    "lets a container that declares no port serve only until its service has a %s with a listed port",
-    async (other) => {
-      const { cluster, engine, web, run, serve, call, lists, port, showProcess } =
-        await aDockerHost();
-      const metrics = await freePort();
-      const worker = engine.container("worker", 3, { service: "orders" });
-      worker.changes = { Config: { ExposedPorts: {} } };
-      showProcess(worker)([metrics]);
-      await serve(worker, metrics, (_, response) => response.end("metrics"));
-      worker.play("create", "start", "healthy");
-      await answers(() => call(web, "orders.weir", metrics), "200 metrics");
-      if (other === "container") await run(other, 4);
-      else
-        await cluster.api().registry.register({
-          instance: anInstance({
-            id: other,
-            service: "orders",
-            address: { kind: "ip", value: `${engine.prefix}.0.9` },
-            ports: [{ name: "main", port, protocol: "http1" }],
-            leaseMs: 300_000,
-          }),
-          defaults: undefined,
-          leaseToken: new Uint8Array(),
-        });
-      await lists(`${other} healthy`);
+  test("does not wait for a listed port after Docker's health check, and never takes a former side port", async () => {
+    const { start, visit, lists, registered, port, actual, other } = await aHostWithUnlistedPorts();
+    const first = await start("first", [port, other], {});
+    await answers(visit, `200 first ${port}`);
+    first.remove();
+
+    const slow = await start("slow", [other], overdue());
+    await waitUntil(async () => {
+      const [instance] = await registered();
+      expect([instance?.id.split("@")[0], instance?.ports.length]).toEqual(["slow", 2]);
+      expect(instance?.ports[0]?.name).toBe("main");
+    });
+    slow.remove();
+
+    await start("moved", [other, actual], {});
+    await lists("moved healthy");
+    expect((await registered())[0]?.ports[0]?.name).toBe(`auto-tcp-${actual}`);
+    await answers(visit, `200 moved ${actual}`);
+  });
+
+  test.each([true, false])(
+    "reaches each of several found ports through a deploy, and guesses none (with a listed port: %s)",
+    async (isListing) => {
+      const { web, call, start, visit, lists, registered, actual, other } =
+        await aHostWithUnlistedPorts(isListing);
+      const old = await start("old", [actual, other], overdue());
+      for (const at of [actual, other])
+        await answers(() => call(web, "orders.weir", at), `200 old ${at}`);
+      await waitUntil(async () => expect(await visit()).toMatch(NAMES_THE_FIX));
+      old.remove();
+
+      const next = await start("next", [other]);
+      await waitUntil(async () => expect((await registered())[0]?.id).toMatch(/^next/));
+      // The first probes have passed by then, unless the agent waits for the second port.
+      await delay(2_000);
+      await lists("next unhealthy");
+      await next.open(actual);
+      for (const at of [actual, other])
+        await answers(() => call(web, "orders.weir", at), `200 next ${at}`);
     },
   );
 

@@ -4,6 +4,7 @@ import { aContainer } from "../../../../test/support/docker/recorded-container.t
 import { serviceKey } from "../../../shared/core/names.ts";
 import type { Prober } from "../../../shared/probe/prober.ts";
 import { ContainerProber } from "./container-prober.ts";
+import { NO_VERDICT } from "./core/default-port.ts";
 
 const TARGET = { kind: "tcp", host: "mesh", port: 80 } as const;
 
@@ -29,7 +30,7 @@ function aService(probedPorts = [80, 9100], listed = probedPorts) {
     const probed = {
       container: aContainer({ otherNetworks }),
       membership,
-      ports: { read: async () => undefined },
+      ports: { read: async () => undefined, verdict: NO_VERDICT },
     };
     const search = new ContainerProber(probed, { clock, prober, usualPorts });
     const passes = async (one: Prober = search) =>

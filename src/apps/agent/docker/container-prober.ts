@@ -3,6 +3,8 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { ProbeResult, Prober, ProbeTarget } from "../../../shared/probe/prober.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { type Container, otherAddressesOf } from "./core/container.ts";
+import type { DefaultPortVerdict } from "./core/default-port.ts";
+import type { PortFinder } from "./port-finder.ts";
 
 /** How long a process that has opened a later port gets to open the port on which its service has answered so far. */
 const USUAL_PORT_WAIT_MS = 10_000;
@@ -20,7 +22,7 @@ export interface ProbedContainer {
         readonly probedPorts: readonly number[];
       }
     | undefined;
-  readonly ports: { read(): Promise<void> };
+  readonly ports: Pick<PortFinder, "read" | "verdict">;
 }
 
 export interface ContainerProberDependencies {
@@ -54,9 +56,17 @@ export class ContainerProber implements Prober {
 
   async probe(target: ProbeTarget, timeoutMs: number, signal: AbortSignal): Promise<ProbeResult> {
     const result = await this.#probeAnyPort(target, timeoutMs, signal);
+    const { membership, ports } = this.#probed;
+    if (!result.ok || !membership?.findsPorts) return result;
     // Callers stop holding requests when a replacement is healthy, so all of its open ports must be registered by then.
-    if (result.ok && this.#probed.membership?.findsPorts) await this.#probed.ports.read();
-    return result;
+    await ports.read();
+    const { awaited } = ports.verdict;
+    if (awaited.length === 0 || membership.probedPorts.length === 0) return result;
+    return {
+      ok: false,
+      detail: `the container has not opened ${awaited.join(", ")} yet`,
+      isRefused: true,
+    };
   }
 
   async #probeAnyPort(
@@ -86,6 +96,7 @@ export class ContainerProber implements Prober {
       // A metrics port often opens before the application's own, and callers hold their requests in the meantime.
       const isUsualPortDue =
         process.port === undefined &&
+        !hasMoved(this.#probed.ports.verdict) &&
         probedPorts.slice(0, index).includes(usualPorts.get(service) ?? 0) &&
         clock.nowMs() < process.openedAtMs + waitMs(port);
       if (isUsualPortDue) break;
@@ -115,4 +126,9 @@ export class ContainerProber implements Prober {
     }
     return first;
   }
+}
+
+/** Whether the process is known to serve on other ports than the listed ones. */
+function hasMoved({ substitute, rivals }: DefaultPortVerdict): boolean {
+  return substitute !== undefined || rivals.length > 0;
 }

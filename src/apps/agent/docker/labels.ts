@@ -13,7 +13,11 @@ import { foundPort } from "../../../routing/core/found-ports.ts";
 import { closestWord } from "../../../shared/config/closest.ts";
 import { parseSettings } from "../../../shared/config/parse-settings.ts";
 import { serviceField } from "../../../shared/config/word-fields.ts";
-import { CONTAINER_PORTS_LABEL, withAgentLabels } from "../../../shared/core/agent-labels.ts";
+import {
+  CONTAINER_PORTS_LABEL,
+  DEFAULT_PORT_LABEL,
+  withAgentLabels,
+} from "../../../shared/core/agent-labels.ts";
 import type { Port } from "../../../shared/core/instance.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
@@ -128,17 +132,17 @@ export function readMembership(
   if (unused !== undefined)
     throw labelError(unused, `has no effect without a number in ${LABEL_PREFIX}port`);
   const ports = listedPorts.concat(foundPorts.found.map(foundPort));
-  const announced = portsToAnnounce(
-    listedPorts.map(({ port }) => port),
-    foundPorts,
-  );
   const forwarding = readSwitch(labels, "keep-forwarded-for") && {
     hiddenProxyNetwork: defaults.docker.containerRange,
   };
   checkStopSignal(labels["stop-signal"], container);
   const fields = parseInstanceLabel(instance);
   const isShared = readSwitch(labels, "shared");
-  const host = hostLabelOf(container, isShared);
+  const added = {
+    [PROJECT_LABEL]: container.project,
+    [HOST_LABEL]: hostLabelOf(container, isShared),
+    ...portLabels(listedPorts, foundPorts),
+  };
   return {
     service: serviceKey(namespace, service),
     isShared,
@@ -150,13 +154,24 @@ export function readMembership(
       ports.length === 0 || container.isOneOff
         ? undefined
         : {
-            ...readInstance(container, { service, ports, announced, host }, fields, search, {
+            ...readInstance(container, { service, ports, added }, fields, search, {
               namespace,
               locality: defaults.locality,
             }),
             ...forwarding,
             gainsPorts: findsPorts,
           },
+  };
+}
+
+function portLabels(
+  listed: readonly Port[],
+  found: FoundPorts,
+): Record<string, string | undefined> {
+  const numbers = listed.map(({ port }) => port);
+  return {
+    [CONTAINER_PORTS_LABEL]: portsToAnnounce(numbers, found).join(),
+    [DEFAULT_PORT_LABEL]: found.verdict?.lacksDefault ? "unknown" : undefined,
   };
 }
 
@@ -235,10 +250,9 @@ function readPorts(
 function readInstance(
   container: Container,
   {
-    announced,
-    host,
+    added,
     ...served
-  }: { service: string; ports: Port[]; announced: readonly number[]; host: string | undefined },
+  }: { service: string; ports: Port[]; added: Record<string, string | undefined> },
   label: z.infer<typeof instanceLabelSchema>,
   search: ServerSearch,
   { namespace, locality }: LabelDefaults,
@@ -273,11 +287,6 @@ function readInstance(
     { ...local.probe, prober: search, ...(fields.probe === undefined && DEFAULT_PROBE_PACE) },
     container,
   );
-  const added = {
-    [PROJECT_LABEL]: container.project,
-    [HOST_LABEL]: host,
-    [CONTAINER_PORTS_LABEL]: announced.join(),
-  };
   const metadata = withAgentLabels(local.instance.metadata, added);
   for (const [name, value] of Object.entries(added))
     if (value !== undefined && metadata.get(name) !== value)

@@ -34,11 +34,12 @@ import { BridgeGateway, type BridgeOptions } from "./bridge-gateway.ts";
 import { withholdCallingContainers } from "./calling-containers.ts";
 import type { DockerConfig } from "./config.ts";
 import { Containers } from "./containers.ts";
+import type { FormerPorts } from "./core/default-port.ts";
 import { EngineFollower } from "./engine-follower.ts";
 import { DockerEngine } from "./io/engine.ts";
 import { HostProcesses } from "./io/host-processes.ts";
-import { openImageFile, openRegistrationFile } from "./io/state-files.ts";
-import { KnownImages } from "./known-images.ts";
+import { openImageFile, openPortFile, openRegistrationFile } from "./io/state-files.ts";
+import { SavedMap } from "./saved-map.ts";
 import { SavedRegistrations } from "./saved-registrations.ts";
 import { ServiceProxies } from "./service-proxies.ts";
 import { admitStartingContainers } from "./starting-containers.ts";
@@ -173,6 +174,16 @@ async function reachDocker(engine: DockerEngine, { docker }: DockerConfig): Prom
   await engine.ensureNetwork(docker);
 }
 
+function openFormerPorts(
+  { cache, log }: ProcessRuntime,
+  cleanup: CleanupStack,
+): SavedMap<FormerPorts> {
+  const failed = (err: unknown): void => log.warn({ err }, "the found ports could not be saved");
+  const ports = new SavedMap(openPortFile(cache, log), clock, failed, MAX_REMEMBERED_SERVICES);
+  cleanup.defer(() => ports.stop());
+  return ports;
+}
+
 interface ServedContainers {
   /** The proxy that looks up services and reports problems, even while no container has joined. It carries no calls. */
   readonly host: ApplicationProxy;
@@ -207,12 +218,15 @@ async function serveContainers(
     log,
   );
   cleanup.defer(() => registrations.stop());
-  const images = new KnownImages(openImageFile(cache, log), clock, log);
+  // With the containerd image store, a rebuild deletes the image of a running container, and with it the inherited labels.
+  const images = new SavedMap(openImageFile(cache, log), clock, (err) =>
+    log.warn({ err }, "the labels of the images could not be saved"),
+  );
   cleanup.defer(() => images.stop());
   engine.useImageCache(images);
   const deps = {
     registrations,
-    substitutePorts: new BoundedMap<ServiceKey, number>(MAX_REMEMBERED_SERVICES),
+    formerPorts: openFormerPorts(runtime, cleanup),
     usualPorts: new BoundedMap<ServiceKey, number>(MAX_REMEMBERED_SERVICES),
     clock,
     log,

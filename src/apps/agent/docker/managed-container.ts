@@ -248,7 +248,7 @@ export class ManagedContainer {
         : [
             ...missingLabelWarnings(container),
             ...spoofingWarnings(container),
-            ...defaultPortWarnings(this.ports.rivals),
+            ...defaultPortWarnings(this.ports.verdict.rivals),
             ...(this.ports.isWithheld ? withheldPortWarnings(this.ports.open) : []),
             ...portWarnings(
               container,

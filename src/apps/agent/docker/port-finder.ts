@@ -1,25 +1,22 @@
 import { isDeepStrictEqual } from "node:util";
 import type { DataPlane } from "../../../proxy/data-plane.ts";
-import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import type { Container } from "./core/container.ts";
 import {
-  type FoundPorts,
-  NO_OPEN_PORTS,
-  type OpenPorts,
-  portsToAdd,
-  substitutesAmong,
-} from "./core/open-ports.ts";
+  DefaultPort,
+  type DefaultPortVerdict,
+  type FormerPorts,
+  NO_VERDICT,
+} from "./core/default-port.ts";
+import { type FoundPorts, NO_OPEN_PORTS, type OpenPorts, portsToAdd } from "./core/open-ports.ts";
 import type { HostProcesses } from "./io/host-processes.ts";
 import type { Membership } from "./labels.ts";
+import type { SavedMap } from "./saved-map.ts";
 
 /** Reading the kernel's socket tables takes milliseconds, so the interval grows with the age of the process. */
-const READ_INTERVAL = { minMs: 250, maxMs: 10_000, shareOfAge: 0.1 };
+const READ_INTERVAL = { minMs: 250, maxMs: 10_000, maxWithoutDefaultMs: 1_000, shareOfAge: 0.1 };
 
 const MAX_WARNING_DELAY_MS = 600_000;
-
-/** How long a process gets to open a listed port, because a debugger or metrics port often opens long before it. */
-const LISTED_PORT_WAIT_MS = 30_000;
 
 /** A replica that has just started says nothing about a service without instances, so silence counts as an answer. */
 export const FIRST_UPDATE_MS = 1_000;
@@ -35,8 +32,8 @@ export interface PortFinderDependencies {
   readonly processes: HostProcesses;
   /** The host's own data plane, which looks up services. */
   readonly plane: DataPlane;
-  /** The port that has last replaced the listed ones of each service. A replacement that opens it does not wait. */
-  readonly substitutePorts: Map<ServiceKey, number>;
+  /** By service. */
+  readonly formerPorts: Pick<SavedMap<FormerPorts>, "get" | "set">;
 }
 
 /** Follows the ports on which a container's current process listens. */
@@ -46,12 +43,10 @@ export class PortFinder implements FoundPorts {
   found: readonly number[] = [];
   /** The wall-clock time at which the last of them was found. */
   foundAtMs = 0;
-  substitute: number | undefined;
-  /** The found ports of which any one could replace the listed ones, if there are several. */
-  rivals: readonly number[] = [];
+  verdict: DefaultPortVerdict = NO_VERDICT;
   /** Whether the container only makes calls, whichever ports it opens. */
   isWithheld = false;
-  #hasOpenedListed = false;
+  #default: DefaultPort | undefined;
   readonly #createdAtMs: number;
   readonly #watched: WatchedContainer;
   readonly #deps: PortFinderDependencies;
@@ -77,7 +72,7 @@ export class PortFinder implements FoundPorts {
     const { startedAtMs } = this.#watched.container;
     if (startedAtMs === this.#startedAtMs) return;
     [this.#startedAtMs, this.open, this.found] = [startedAtMs, NO_OPEN_PORTS, []];
-    [this.substitute, this.rivals, this.#hasOpenedListed] = [undefined, [], false];
+    [this.verdict, this.#default] = [NO_VERDICT, undefined];
   }
 
   /** Starts or ends the periodic reads. Call after the labels have been read. */
@@ -105,7 +100,7 @@ export class PortFinder implements FoundPorts {
 
   /** Gives up the found ports for good, because the service's other instances are absent during each deploy. */
   withhold(): void {
-    [this.isWithheld, this.found] = [true, []];
+    [this.isWithheld, this.found, this.verdict] = [true, [], NO_VERDICT];
     void this.#onChange();
   }
 
@@ -121,7 +116,8 @@ export class PortFinder implements FoundPorts {
   #schedule(): void {
     const { clock } = this.#deps;
     const { container, membership } = this.#watched;
-    const { minMs, maxMs, shareOfAge } = READ_INTERVAL;
+    const { minMs, shareOfAge } = READ_INTERVAL;
+    const maxMs = READ_INTERVAL[this.verdict.lacksDefault ? "maxWithoutDefaultMs" : "maxMs"];
     const ageMs = clock.wallMs() - container.startedAtMs;
     // The ports of a container with a fixed list are read only for its warnings.
     const intervalMs =
@@ -145,29 +141,23 @@ export class PortFinder implements FoundPorts {
     const registered = [...(membership?.listedPorts ?? []).map(({ port }) => port), ...this.found];
     const added =
       membership && this.#mayAddPorts(membership) ? portsToAdd(container, registered, open) : [];
-    const state = (): unknown => [this.open, this.found, this.substitute, this.rivals];
+    const state = (): unknown => [this.open, this.found, this.verdict];
     const former = state();
     [this.open, this.found] = [open, [...this.found, ...added]];
     if (added.length > 0) this.foundAtMs = clock.wallMs();
-    if (membership?.findsPorts) this.#reviewSubstitute(membership);
+    if (membership?.findsPorts) this.#reviewDefault(container, membership);
     if (!isDeepStrictEqual(state(), former)) await this.#onChange();
   }
 
-  #reviewSubstitute({ service, listedPorts }: Membership): void {
-    const { clock, substitutePorts } = this.#deps;
-    if (listedPorts.length === 0 || this.#hasOpenedListed) return;
-    if (listedPorts.some(({ port }) => this.open.tcp.includes(port))) {
-      [this.substitute, this.rivals, this.#hasOpenedListed] = [undefined, [], true];
-      substitutePorts.delete(service);
-      return;
-    }
-    const isOverdue = clock.wallMs() >= this.#watched.container.startedAtMs + LISTED_PORT_WAIT_MS;
-    const candidates = isOverdue ? substitutesAmong(this.found) : [];
-    this.rivals = candidates.length > 1 ? candidates : [];
-    this.substitute ??=
-      candidates.length === 1
-        ? candidates[0]
-        : this.found.find((port) => port === substitutePorts.get(service));
-    if (this.substitute !== undefined) substitutePorts.set(service, this.substitute);
+  /** @param container its state before the ports were read */
+  #reviewDefault(container: Container, { service, listedPorts }: Membership): void {
+    const { clock, formerPorts } = this.#deps;
+    const [listed, found, open] = [listedPorts.map(({ port }) => port), this.found, this.open.tcp];
+    if (found.length === 0 && !listed.some((port) => open.includes(port))) return;
+    this.#default ??= new DefaultPort(formerPorts.get(service), clock.wallMs());
+    const { shown } = this.verdict;
+    this.verdict = this.#default.review(container, { listed, found, open }, clock.wallMs());
+    if (this.verdict.shown && !isDeepStrictEqual(this.verdict.shown, shown))
+      formerPorts.set(service, this.verdict.shown);
   }
 }

@@ -70,7 +70,7 @@ export function portWarnings(
 export function defaultPortWarnings(rivals: readonly number[]): string[] {
   if (rivals.length === 0) return [];
   return [
-    `it listens on ${rivals.join(", ")}, but on no listed port, so callers that name no port, such as the gateway, can fail; write their port first in ${LABEL_PREFIX}port`,
+    `it listens on ${rivals.join(", ")}, but on no listed port, so callers that name no port, such as the gateway, fail; write their port first in ${LABEL_PREFIX}port`,
   ];
 }
 

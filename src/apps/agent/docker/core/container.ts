@@ -24,6 +24,7 @@ export interface Container {
   readonly startedAtMs: number;
   /** Docker's view of the container. A running container without a health check is `healthy`. */
   readonly health: "starting" | "healthy" | "unhealthy" | "paused";
+  readonly hasPassedHealthCheck: boolean;
   readonly isOnBridge: boolean;
   /** The short id of the bridge's network, which Docker chooses at random on each host. Empty before the first start. */
   readonly bridgeId: string;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { aContainer } from "../../../../../test/support/docker/recorded-container.ts";
 import { portWarnings } from "./container-warnings.ts";
-import { portsToAdd, substitutesAmong } from "./open-ports.ts";
+import { portsToAdd } from "./open-ports.ts";
 
 const range = (first: number, length: number): number[] =>
   Array.from({ length }, (_, i) => first + i);
@@ -33,14 +33,3 @@ test.each<[boolean, number[], number[], number, RegExp]>([
     expect(portWarnings(container, registered, isAuto, { tcp, udp }).join()).toMatch(expected);
   },
 );
-
-test.each([
-  [[8080, 41_000], [8080]],
-  [[50_051], [50_051]],
-  [
-    [5005, 8080],
-    [5005, 8080],
-  ],
-])("of the found ports %j, a caller that names none can mean %j", (found, meant) => {
-  expect(substitutesAmong(found)).toEqual(meant);
-});

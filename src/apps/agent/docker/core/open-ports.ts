@@ -42,21 +42,15 @@ export function portsToAdd(
 export interface FoundPorts {
   /** In the order in which they were found. */
   readonly found: readonly number[];
-  /** The found port that takes the place of the listed ones, none of which has opened. */
-  readonly substitute?: number | undefined;
-}
-
-/** Returns the found ports that can be meant by a caller that names none. */
-export function substitutesAmong(found: readonly number[]): readonly number[] {
-  const fixed = found.filter((port) => port < FIRST_EPHEMERAL_PORT);
-  return fixed.length > 0 ? fixed : found;
+  readonly verdict?: { readonly substitute?: number | undefined; readonly lacksDefault?: boolean };
 }
 
 /** Returns the port numbers that callers learn, the default port first. */
 export function portsToAnnounce(
   listed: readonly number[],
-  { found, substitute }: FoundPorts,
+  { found, verdict }: FoundPorts,
 ): number[] {
+  const substitute = verdict?.substitute;
   return substitute === undefined
     ? [...listed, ...found]
     : [substitute, ...found.filter((port) => port !== substitute)];

@@ -224,6 +224,7 @@ export function toContainer(
     state,
     startedAtMs: Date.parse(State.StartedAt),
     health: toHealth(State.Status, State.Health?.Status),
+    hasPassedHealthCheck: State.Health?.Status === "healthy",
     isOnBridge: endpoint !== undefined,
     bridgeId: shortNetworkId(endpoint?.NetworkID),
     otherNetworks: Object.entries(NetworkSettings.Networks ?? {})

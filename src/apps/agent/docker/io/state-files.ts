@@ -10,16 +10,23 @@ import {
 import {
   DOCKER_ADDRESSES_FILE,
   DOCKER_IMAGES_FILE,
+  DOCKER_PORTS_FILE,
   DOCKER_REGISTRATIONS_FILE,
   type FileFormat,
 } from "../../../../shared/files/formats.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { CacheDirectory } from "../../runtime/io/state-directory.ts";
 import type { ContainerImage } from "../core/container.ts";
+import type { FormerPorts } from "../core/default-port.ts";
 
 const imagesSchema = z.record(
   z.string(),
   z.object({ labels: z.record(z.string(), z.string()), stopSignal: z.number() }),
+);
+
+const portsSchema = z.record(
+  z.string(),
+  z.object({ found: z.array(z.number()).readonly(), defaultPort: z.number().optional() }),
 );
 
 const addressesSchema = z.object({ subnet: z.string(), addresses: z.record(z.string(), z.ipv4()) });
@@ -74,7 +81,7 @@ export function openRegistrationFile(
   return { saved, save };
 }
 
-export type ImageFile = StateFile<Readonly<Record<string, ContainerImage>>>;
+type ImageFile = StateFile<Readonly<Record<string, ContainerImage>>>;
 
 /** @throws MeshError if the file is unreadable or comes from a later release */
 export function openImageFile(cache: CacheDirectory, log: Log): ImageFile {
@@ -83,6 +90,21 @@ export function openImageFile(cache: CacheDirectory, log: Log): ImageFile {
     "docker-images",
     DOCKER_IMAGES_FILE,
     imagesSchema,
+    log,
+  );
+  return { saved, save };
+}
+
+/** @throws MeshError if the file is unreadable or comes from a later release */
+export function openPortFile(
+  cache: CacheDirectory,
+  log: Log,
+): StateFile<Readonly<Record<string, FormerPorts>>> {
+  const { saved = {}, save } = openJsonFile(
+    cache,
+    "docker-ports",
+    DOCKER_PORTS_FILE,
+    portsSchema,
     log,
   );
   return { saved, save };
