@@ -1,5 +1,8 @@
 export const MIRROR_KIND = "Mirror";
 
+/** The registry of the Kubernetes controllers, whose paths name their clusters. */
+export const KUBERNETES_REGISTRY = "kubernetes";
+
 export const MIRROR_PATH: RegExp = /^[^=]+=./s;
 
 /** The paths of an external registry to which a mirror copies instances. */

@@ -347,7 +347,8 @@ test("a drain waits for a stopped controller, until another controller has updat
   await first.stop();
   // `skip` counts ticks, and no controller is left to cause them.
   onTestFinished(repeatEvery(clock, 1_000, () => undefined));
-  await drained("vm", /^deadline: .*disconnected/);
+  // Unlike the wait for a disconnected caller, this reason has no time limit.
+  await drained("vm", /^deadline: .*no controller .* weir delete mirror default\/kubernetes/);
   aController();
   await drained("vm", /^safe: .+/);
   await inKubernetes("192.0.2.50! 192.0.2.51 192.0.2.52!");

@@ -5,6 +5,7 @@ import { EndpointCache } from "../../../client/endpoint-cache.ts";
 import type { EndpointWatch } from "../../../client/endpoint-watch.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { mirrorAgentId } from "../../../shared/core/mirror-agent-id.ts";
+import { KUBERNETES_REGISTRY, type MirrorTask } from "../../../shared/core/mirror-task.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { ServiceSyncContext } from "./caches.ts";
 import { nonKubernetesEndpoints } from "./core/exported-slices.ts";
@@ -34,10 +35,14 @@ export class ExportDrains {
   readonly #exporter: ServiceExporter;
   readonly #holds = new Map<ServiceKey, DrainHolds>();
   readonly #services = new EndpointCache([], ({ key }) => void this.#review(key));
+  readonly #servers: readonly string[];
   readonly #watch: EndpointWatch;
+  readonly #removals = new Set<EndpointWatch>();
+  #recorded: readonly ServiceKey[] = [];
   #isStarted = false;
 
   constructor(servers: readonly string[], sides: ServiceSyncContext, exporter: ServiceExporter) {
+    this.#servers = servers;
     this.#sides = sides;
     this.#exporter = exporter;
     // The controllers of a cluster read the same slices, so each can answer in place of a lost one.
@@ -59,7 +64,16 @@ export class ExportDrains {
   /** Follows the set of exported services, and releases the instances whose wait has ended. */
   work(): void {
     const exported = new Set(this.#exporter.servicesWithSlices);
-    for (const key of exported) if (!this.#holds.has(key)) this.#subscribe(key);
+    const added = [...exported].filter((key) => !this.#holds.has(key));
+    // These were unsubscribed in the previous call. A reconnect at that time would have left them a lost caller.
+    const removed = this.#recorded.filter((key) => !this.#holds.has(key) && !exported.has(key));
+    for (const key of added) this.#subscribe(key);
+    if (added.length + removed.length > 0) {
+      // The control plane records the services, so that their drains wait for a stopped controller without a time limit.
+      this.#recorded = [...this.#holds.keys()];
+      this.#watch.changeHello({ mirror: this.#taskOf(this.#recorded) });
+    }
+    if (removed.length > 0) this.#removeRecords(removed);
     for (const key of this.#holds.keys()) {
       if (exported.has(key)) this.#review(key);
       else this.#unsubscribe(key);
@@ -68,13 +82,34 @@ export class ExportDrains {
 
   /** A goodbye would let drains succeed at once, although the slices remain. */
   stop(): void {
-    this.#watch.abandon();
+    for (const watch of [this.#watch, ...this.#removals]) watch.abandon();
+  }
+
+  #taskOf(keys: readonly ServiceKey[]): MirrorTask {
+    const paths = keys.map((key) => `${key}=${this.#sides.clusterName}`);
+    return { registry: KUBERNETES_REGISTRY, paths };
+  }
+
+  /** The control plane forgets the paths of a watch that is no data plane when that watch says goodbye. */
+  #removeRecords(keys: readonly ServiceKey[]): void {
+    const { clusterName, deps } = this.#sides;
+    const agentId = mirrorAgentId(`kubernetes removal ${clusterName}`);
+    const watch: EndpointWatch = new ControlPlaneClient(this.#servers, deps).watch(
+      { agentId, isDataPlane: false, mirror: this.#taskOf(keys) },
+      {
+        services: new EndpointCache([], () => undefined),
+        onConnection: ({ isConnected }) => {
+          if (isConnected && this.#removals.delete(watch)) queueMicrotask(() => void watch.stop());
+        },
+      },
+    );
+    this.#removals.add(watch);
+    watch.start();
   }
 
   #subscribe(key: ServiceKey): void {
     this.#holds.set(key, new DrainHolds(LISTING));
     this.#services.expect(key);
-    this.#watch.askFor(key);
     if (!this.#isStarted) this.#watch.start();
     this.#isStarted = true;
   }

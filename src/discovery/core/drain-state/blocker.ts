@@ -1,5 +1,7 @@
 /** Names every reason why a drain waits, and turns it into the entry that operators and other replicas receive. */
+
 import { formatCountOf } from "../../../shared/core/counted.ts";
+import { KUBERNETES_REGISTRY } from "../../../shared/core/mirror-task.ts";
 import { CALLS_END_WITHIN_MS } from "./applied-versions.ts";
 
 /** The values of `PendingReason`. Released programs act on them, so a new cause maps to one of these. */
@@ -126,7 +128,9 @@ function describe(one: BlockerCause): readonly [DrainBlockReason, string] {
     case "mirror-absent":
       return [
         "disconnected",
-        `no mirror is connected, and ${one.path} may still list the instance; start the mirror, or run it with --remove. If that registry is shut down, run: weir delete mirror ${one.record}`,
+        one.record.endsWith(`/${KUBERNETES_REGISTRY}`)
+          ? `no controller of the Kubernetes cluster ${one.path} exports the service, and an EndpointSlice may still list the instance; start the controller. If that Service or cluster is gone, run: weir delete mirror ${one.record}`
+          : `no mirror is connected, and ${one.path} may still list the instance; start the mirror, or run it with --remove. If that registry is shut down, run: weir delete mirror ${one.record}`,
       ];
     case "no-replacement":
       return [
