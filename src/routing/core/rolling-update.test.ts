@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { EndpointState } from "../../shared/core/endpoint.ts";
-import { deploymentOf, podSharePercent, ReadinessHold } from "./rolling-update.ts";
+import { podSharePercent, ReadinessHold, workloadOf } from "./rolling-update.ts";
 
 const HASHES = { v1: "5d4f9c7b66", v2: "7c9d8f644", v3: "69b7d5c8f4" };
 
@@ -76,8 +76,46 @@ test.each([
   expect(why !== undefined).toBe(isHeld);
 });
 
+/** @param owner the prefix of a StatefulSet's revision */
+function aSetPod(pod: string, version: keyof typeof HASHES, owner = "", node?: string) {
+  const one = aPod(version);
+  one.metadata.set("kubernetes.pod", pod).set("controller-revision-hash", owner + HASHES[version]);
+  if (node !== undefined) one.metadata.set("kubernetes.traffic", `only=${node}`);
+  return one;
+}
+
+const STATEFUL = aSetPod("db-1", "v2", "db-");
+const DAEMON = aSetPod("log-x7k2p", "v2");
+const LOCAL_DAEMON = aSetPod("log-x7k2p", "v2", "", "a");
+
+test.each([
+  ["a StatefulSet's other pod", true, STATEFUL, aSetPod("db-0", "v1", "db-")],
+  ["its own predecessor in a StatefulSet", false, STATEFUL, aSetPod("db-1", "v1", "db-")],
+  ["another StatefulSet", false, STATEFUL, aSetPod("db-2-0", "v1", "db-2-")],
+  ["a DaemonSet's other pod", true, DAEMON, aSetPod("log-b4n9z", "v1")],
+  ["another DaemonSet", false, DAEMON, aSetPod("log-gpu-b4n9z", "v1")],
+  ["a node-local pod of its node", true, LOCAL_DAEMON, aSetPod("log-b4n9z", "v1", "", "a")],
+  ["a node-local pod of another node", false, LOCAL_DAEMON, aSetPod("log-b4n9z", "v1", "", "b")],
+])("a new pod is held for %s: %s", (_, isHeld, own, old) => {
+  const why = new ReadinessHold().review(own.metadata, RUNNING, [own, old], 0);
+  expect(why !== undefined).toBe(isHeld);
+});
+
+test.each([
+  ["StatefulSet", false, STATEFUL, aSetPod("db-0", "v1", "db-")],
+  ["DaemonSet", true, DAEMON, aSetPod("log-b4n9z", "v1")],
+])("the rejected pod of a %s is still held after ten minutes: %s", (_, isHeld, own, old) => {
+  const hold = new ReadinessHold();
+  const review = (rollout: typeof RUNNING, minutes: number) =>
+    hold.review(own.metadata, rollout, [own, old], minutes * 60_000) !== undefined;
+  expect([review(RUNNING, 0), review(ROLLED_BACK, 20), review(ROLLED_BACK, 29)]).not.toContain(
+    false,
+  );
+  expect(review(ROLLED_BACK, 30)).toBe(isHeld);
+});
+
 test("the pods of a Deployment are recognised by their names, even if Kubernetes has cut them", () => {
-  const of = (pod: string) => deploymentOf(new Map([["kubernetes.pod", pod]]));
+  const of = (pod: string) => workloadOf(new Map([["kubernetes.pod", pod]]));
   expect(of("orders-api-5d4f9c7b66-x7k2p")).toBe("orders-api");
   expect([of("orders-0"), of("log-fwd-x7k2p"), of("")]).toEqual([undefined, undefined, undefined]);
   for (let length = 40; length < 70; length++) {

@@ -1,6 +1,6 @@
 import { rootCertificates } from "node:tls";
 import { expect, test } from "vitest";
-import { deploymentOf } from "../../../routing/core/rolling-update.ts";
+import { workloadOf } from "../../../routing/core/rolling-update.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { PodFacts } from "./pod-facts.ts";
 
@@ -9,7 +9,7 @@ function deploymentIn(clusterCa: string): string | undefined {
   const config = { instances: [{ instance: { metadata } }] };
   const facts = new PodFacts(false, clusterCa, {} as Log);
   const [local] = facts.addTo(config as unknown as Parameters<PodFacts["addTo"]>[0]).instances;
-  return local && deploymentOf(local.instance.metadata);
+  return local && workloadOf(local.instance.metadata);
 }
 
 test("the CA of a pod's cluster tells Deployments of the same name apart", () => {

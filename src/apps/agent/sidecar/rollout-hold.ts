@@ -1,9 +1,9 @@
 import { z } from "zod";
 import type { ServiceEntry, ServiceTable } from "../../../proxy/upstream/service-table.ts";
 import {
-  deploymentOf,
   ReadinessHold,
   type SteppedRollout,
+  workloadOf,
 } from "../../../routing/core/rolling-update.ts";
 import { ROLLOUT_KIND } from "../../../routing/core/route-spec.ts";
 import { labelsField, rolloutTrafficShape } from "../../../routing/schema/route-schema.ts";
@@ -23,7 +23,7 @@ const steppedRollout = z.object({
 });
 
 /**
- * Keeps a Deployment's new pod unready while a rollout judges its version. The instance stays healthy, and gets the
+ * Keeps a workload's new pod unready while a rollout judges its version. The instance stays healthy, and gets the
  * rollout's share through the mesh. The decision uses the agent's own copy of the service, so an outage changes nothing.
  */
 export class RolloutHold {
@@ -43,7 +43,7 @@ export class RolloutHold {
     table: Pick<ServiceTable, "subscribe">,
     own: Pick<Instance, "namespace" | "service" | "id" | "metadata"> | undefined,
   ): boolean {
-    if (own === undefined || deploymentOf(own.metadata) === undefined) return false;
+    if (own === undefined || workloadOf(own.metadata) === undefined) return false;
     const nowMs = this.#clock.nowMs();
     this.#firstAskedAtMs ??= nowMs;
     const entry = table.subscribe(own.namespace, own.service);

@@ -1,4 +1,4 @@
-/** `npm run e2e -- kubernetes-rollouts`: the real Deployment controller updates a service that has automatic rollouts. */
+/** `npm run e2e -- kubernetes-rollouts`: the real workload controllers update a service that has automatic rollouts. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { RolloutStatus } from "../../../../src/gen/weir/v1/route.ts";
 import { startPeriodicTask } from "../../../e2e/harness/periodic-task.ts";
@@ -12,7 +12,7 @@ import { HelmInstallation, STEP_TIMEOUT_MS } from "./installation.ts";
 import { APP_NAMESPACE, APP_PORT, restrictedNamespace, storeManifests } from "./workloads.ts";
 
 /** The latency tolerance is wide, because the whole cluster shares one machine. */
-const ROLLOUT = { label: "pod-template-hash", steps: [50, 100], stepTime: "10s", latencyRatio: 20 };
+const ROLLOUT = { steps: [50, 100], stepTime: "10s", latencyRatio: 20 };
 
 /** A rolling update that nothing holds back replaces further pods within this time. */
 const WATCH_MS = 15_000;
@@ -34,7 +34,7 @@ export function scenario(_options: unknown, say: (line: string) => void): Promis
     const cluster = await KubernetesCluster.start(stage, { hasRealNode: true });
     const weir = new HelmInstallation(stage, cluster);
     await weir.install();
-    const stock = new UpdatedDeployment(stage, cluster, weir);
+    const stock = new UpdatedWorkload(stage, cluster, weir);
     await stock.deploy();
     await stock.scale(4);
     // The default `maxUnavailable` of 25 % lets Kubernetes remove one of the four pods at once.
@@ -47,16 +47,32 @@ export function scenario(_options: unknown, say: (line: string) => void): Promis
     await stock.promotes("a good release of one pod", 1);
     await stock.undo("the undo of a promoted release");
     await stock.recreates();
+
+    await stock.replaceWith("StatefulSet", { replicas: 3, serviceName: "stock" });
+    await stock.rejects("a bad release of a StatefulSet", 2);
+    await stock.undo("the undo of the StatefulSet's release", "stock-2");
+    await stock.promotes("a good release of a StatefulSet", 2);
+    await stock.scale(1);
+    await stock.completes("an update of a StatefulSet's only pod");
+
+    // The cluster has one node, so only a surge leaves an old pod beside the new one.
+    const rollingUpdate = { maxSurge: 1, maxUnavailable: 0 };
+    await stock.replaceWith("DaemonSet", { updateStrategy: { rollingUpdate } });
+    await stock.rejects("a bad release of a DaemonSet", 1);
+    await stock.undo("the undo of the DaemonSet's release");
+    await stock.promotes("a good release of a DaemonSet", 1);
     return buildRunOutcome("kubernetes-rollouts", { updates: stock.updates }, []);
   });
 }
 
-/** The Deployment `stock` with the default strategy, under constant calls. Each method throws if its outcome is wrong. */
-class UpdatedDeployment {
+/** The workload `stock`, at first a Deployment with the default strategy, under constant calls. Each method throws if its outcome is wrong. */
+class UpdatedWorkload {
   updates = 0;
   readonly #stage: Stage;
   readonly #cluster: KubernetesCluster;
   readonly #weir: HelmInstallation;
+  #workload = "deployment/stock";
+  #label = "pod-template-hash";
   #url = "";
   #failed = 0;
   /** The `to` of the rollout before the latest update. */
@@ -69,10 +85,9 @@ class UpdatedDeployment {
   }
 
   async deploy(): Promise<void> {
-    const spec = { rollout: ROLLOUT };
-    await this.#weir.apply({ kind: "Policy", namespace: APP_NAMESPACE, name: "stock", spec });
+    await this.#applyPolicy();
     await this.#cluster.apply([restrictedNamespace(APP_NAMESPACE), ...storeManifests()]);
-    for (const name of ["front", "cart", "stock"]) await this.#completed(name);
+    for (const name of ["front", "cart", "stock"]) await this.#completed(`deployment/${name}`);
     const ip = await this.#kubectl("get", "service/front", "-o=jsonpath={.spec.clusterIP}");
     this.#url = `http://${ip}:${APP_PORT}/`;
     await waitUntil(
@@ -84,8 +99,24 @@ class UpdatedDeployment {
     this.#note("the first deploy is complete");
   }
 
+  async replaceWith(kind: string, fields: object): Promise<void> {
+    const { selector, template } = JSON.parse(
+      await this.#kubectl("get", this.#workload, "-o=json"),
+    ).spec;
+    await this.#kubectl("delete", this.#workload, "--cascade=foreground");
+    [this.#workload, this.#label] = [`${kind.toLowerCase()}/stock`, "controller-revision-hash"];
+    await this.#applyPolicy();
+    const metadata = { name: "stock", namespace: APP_NAMESPACE };
+    await this.#cluster.apply([
+      { apiVersion: "apps/v1", kind, metadata, spec: { selector, template, ...fields } },
+    ]);
+    await this.#completed();
+    await waitUntil("an idle rollout", async () => (await this.#status()).isOver, PATIENCE);
+    this.#note(`the first deploy of a ${kind} is complete`);
+  }
+
   async scale(replicas: number): Promise<void> {
-    await this.#kubectl("scale", "deployment/stock", `--replicas=${replicas}`);
+    await this.#kubectl("scale", this.#workload, `--replicas=${replicas}`);
     await this.#completed();
     this.#stage.note(`stock has ${replicas} ready pods`);
   }
@@ -113,28 +144,45 @@ class UpdatedDeployment {
     this.#note(`${what} was promoted, and no call failed`);
   }
 
-  async undo(what: string): Promise<void> {
-    await this.#kubectl("rollout", "undo", "deployment/stock");
+  /** @param heldPod a pod that Kubernetes does not replace while it is unready */
+  async undo(what: string, heldPod?: string): Promise<void> {
+    await this.#kubectl("rollout", "undo", this.#workload);
+    if (heldPod !== undefined) await this.#kubectl("delete", `pod/${heldPod}`);
     await this.#completed();
     this.#note(`${what} is complete`);
   }
 
   async recreates(): Promise<void> {
     const strategy = { type: "Recreate", rollingUpdate: null };
-    await this.#kubectl("patch", "deployment/stock", "-p", JSON.stringify({ spec: { strategy } }));
+    await this.#kubectl("patch", this.#workload, "-p", JSON.stringify({ spec: { strategy } }));
+    await this.completes("an update with the strategy Recreate");
+  }
+
+  async completes(what: string): Promise<void> {
     await this.#update("BROKEN-");
     await this.#completed();
-    this.#note("an update with the strategy Recreate is complete");
+    this.#note(`${what} is complete`);
+  }
+
+  async #applyPolicy(): Promise<void> {
+    const spec = { rollout: { ...ROLLOUT, label: this.#label } };
+    await this.#weir.apply({ kind: "Policy", namespace: APP_NAMESPACE, name: "stock", spec });
   }
 
   /** @returns the label of the version that has the traffic */
   async #update(setting: string): Promise<string> {
     const response = await waitUntil("a response", async () => {
       const text = await (await fetch(this.#url)).text();
-      return /^stock-(\w+)-/.exec(text)?.[1] ?? false;
+      const pod = /^stock-[\w-]+/.exec(text)?.[0];
+      const label = `-o=jsonpath={.metadata.labels.${this.#label}}`;
+      return (
+        (pod !== undefined &&
+          (await this.#kubectl("get", `pod/${pod}`, label, "--ignore-not-found"))) ||
+        false
+      );
     });
     this.#formerRelease = (await this.#status()).to;
-    await this.#kubectl("set", "env", "deployment/stock", setting, `BUILD=${this.updates}`);
+    await this.#kubectl("set", "env", this.#workload, setting, `BUILD=${this.updates}`);
     return response as string;
   }
 
@@ -155,7 +203,7 @@ class UpdatedDeployment {
   }
 
   async #countPods(hash: string): Promise<number> {
-    const path = `/api/v1/namespaces/${APP_NAMESPACE}/pods?labelSelector=${ROLLOUT.label}=${hash}`;
+    const path = `/api/v1/namespaces/${APP_NAMESPACE}/pods?labelSelector=${this.#label}=${hash}`;
     const { items } = (await this.#cluster.api.call("GET", path)) as { items: Pod[] };
     return items.filter(({ metadata }) => metadata.deletionTimestamp === undefined).length;
   }
@@ -178,13 +226,8 @@ class UpdatedDeployment {
     return failed;
   }
 
-  #completed(name = "stock"): Promise<string> {
-    return this.#kubectl(
-      "rollout",
-      "status",
-      `deployment/${name}`,
-      `--timeout=${STEP_TIMEOUT_MS}ms`,
-    );
+  #completed(workload = this.#workload): Promise<string> {
+    return this.#kubectl("rollout", "status", workload, `--timeout=${STEP_TIMEOUT_MS}ms`);
   }
 
   #note(text: string): void {
