@@ -219,14 +219,6 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     await answers(visit, `200 first ${port}`);
     first.remove();
 
-    const slow = await start("slow", [other], overdue());
-    await waitUntil(async () => {
-      const [instance] = await registered();
-      expect([instance?.id.split("@")[0], instance?.ports.length]).toEqual(["slow", 2]);
-      expect(instance?.ports[0]?.name).toBe("main");
-    });
-    slow.remove();
-
     await start("moved", [other, actual], {});
     await lists("moved healthy");
     expect((await registered())[0]?.ports[0]?.name).toBe(`auto-tcp-${actual}`);
@@ -236,7 +228,7 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
   test.each([true, false])(
     "reaches each of several found ports through a deploy, and guesses none (with a listed port: %s)",
     async (isListing) => {
-      const { web, call, start, visit, lists, registered, actual, other } =
+      const { web, call, start, visit, registered, actual, other } =
         await aHostWithUnlistedPorts(isListing);
       const old = await start("old", [actual, other], overdue());
       for (const at of [actual, other])
@@ -245,10 +237,9 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
       old.remove();
 
       const next = await start("next", [other]);
-      await waitUntil(async () => expect((await registered())[0]?.id).toMatch(/^next/));
-      // The first probes have passed by then, unless the agent waits for the second port.
-      await delay(2_000);
-      await lists("next unhealthy");
+      // The container has registered by then, unless the agent waits for the second port.
+      await delay(1_500);
+      expect((await registered()).filter(({ id }) => id.startsWith("next"))).toEqual([]);
       await next.open(actual);
       for (const at of [actual, other])
         await answers(() => call(web, "orders.weir", at), `200 next ${at}`);

@@ -248,7 +248,7 @@ export class ManagedContainer {
         : [
             ...missingLabelWarnings(container),
             ...spoofingWarnings(container),
-            ...defaultPortWarnings(this.ports.verdict.rivals),
+            ...defaultPortWarnings(this.ports),
             ...(this.ports.isWithheld ? withheldPortWarnings(this.ports.open) : []),
             ...portWarnings(
               container,

@@ -2,7 +2,7 @@ import { MESH_DOMAIN } from "../../../../routing/core/match.ts";
 import type { Port } from "../../../../shared/core/instance.ts";
 import { MAX_PORTS } from "../../../../shared/core/validate-instance.ts";
 import { type Container, LABEL_PREFIX, ndotsOf, SIGNAL } from "./container.ts";
-import { AUTO_PORTS, FIRST_EPHEMERAL_PORT, type OpenPorts } from "./open-ports.ts";
+import { AUTO_PORTS, FIRST_EPHEMERAL_PORT, type FoundPorts, type OpenPorts } from "./open-ports.ts";
 import { NETWORK_NAME } from "./subnet.ts";
 
 /** Finds labels that the agent never sees, such as those with a misspelt prefix or under Compose's `deploy`. */
@@ -66,11 +66,10 @@ export function portWarnings(
   return warnings;
 }
 
-/** @param rivals the open ports of a container that has opened none of its listed ports, if there are several */
-export function defaultPortWarnings(rivals: readonly number[]): string[] {
-  if (rivals.length === 0) return [];
+export function defaultPortWarnings({ found, verdict }: FoundPorts): string[] {
+  if (!verdict?.lacksDefault || !verdict.hasStarted) return [];
   return [
-    `it listens on ${rivals.join(", ")}, but on no listed port, so callers that name no port, such as the gateway, fail; write their port first in ${LABEL_PREFIX}port`,
+    `it listens on ${found.join(", ")}, but on no listed port, so callers that name no port, such as the gateway, fail; write their port first in ${LABEL_PREFIX}port`,
   ];
 }
 

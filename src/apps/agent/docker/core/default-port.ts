@@ -26,6 +26,8 @@ export interface DefaultPortVerdict {
   readonly substitute?: number | undefined;
   /** Whether it is unknown which of the open ports is meant by a caller that names none. */
   readonly lacksDefault?: boolean;
+  /** Whether the process is past the time in which it is expected to open a listed port. */
+  readonly hasStarted?: boolean;
   /** The ports of which any one could be meant, if the process has started and has several. */
   readonly rivals: readonly number[];
   /** The ports that the callers of the replaced container may need, and that are still expected to open. */
@@ -74,6 +76,7 @@ export class DefaultPort {
     return {
       substitute: isListed(chosen) ? undefined : chosen,
       lacksDefault: chosen === undefined,
+      hasStarted,
       rivals,
       awaited,
       shown: awaited.length === 0 ? this.#shown(rivals) : undefined,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { aContainer } from "../../../../../test/support/docker/recorded-container.ts";
-import { portWarnings } from "./container-warnings.ts";
+import { defaultPortWarnings, portWarnings } from "./container-warnings.ts";
 import { portsToAdd } from "./open-ports.ts";
 
 const range = (first: number, length: number): number[] =>
@@ -33,3 +33,12 @@ test.each<[boolean, number[], number[], number, RegExp]>([
     expect(portWarnings(container, registered, isAuto, { tcp, udp }).join()).toMatch(expected);
   },
 );
+
+test("a container without a default port is reported only once it has started", () => {
+  const warnings = (hasStarted: boolean) =>
+    defaultPortWarnings({ found: [9100], verdict: { lacksDefault: true, hasStarted } });
+  expect([warnings(false), warnings(true)]).toEqual([
+    [],
+    [expect.stringMatching(/9100.*weir.mesh\/port/)],
+  ]);
+});

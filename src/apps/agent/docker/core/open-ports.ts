@@ -42,7 +42,11 @@ export function portsToAdd(
 export interface FoundPorts {
   /** In the order in which they were found. */
   readonly found: readonly number[];
-  readonly verdict?: { readonly substitute?: number | undefined; readonly lacksDefault?: boolean };
+  readonly verdict?: {
+    readonly substitute?: number | undefined;
+    readonly lacksDefault?: boolean;
+    readonly hasStarted?: boolean;
+  };
 }
 
 /** Returns the port numbers that callers learn, the default port first. */
