@@ -1,12 +1,4 @@
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-} from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { generatePrivateKey, publicKeyOf } from "../../../src/identity/tls/keys.ts";
@@ -66,27 +58,6 @@ test("a backup and the operator's identity restore a secured mesh, even after th
   expect(await site.must("whoami --identity orders")).toContain("svc/orders");
 });
 
-test("without an identity, a restore writes nothing unless the state directory holds the replica's key", async () => {
-  const site = await aSecuredServer();
-  await site.must("backup saved");
-  const key = readFileSync(site.path(".weir/server/replica-key.pem"), "utf8");
-  await site.loseDisk();
-  renameSync(site.path(".weir/identity"), site.path("safe"));
-  const restore = "restore saved --state-dir .weir/server";
-  const refused = { exit: 2, err: expect.stringContaining("--identity") };
-  expect(await site.run(restore)).toMatchObject(refused);
-  expect(existsSync(site.path(".weir/server"))).toBe(false);
-
-  mkdirSync(site.path(".weir/server"));
-  site.write(".weir/server/replica-key.pem", generatePrivateKey());
-  expect(await site.run(restore)).toMatchObject(refused);
-  expect(readdirSync(site.path(".weir/server"))).toEqual(["replica-key.pem"]);
-  site.write(".weir/server/replica-key.pem", key);
-  await site.must(restore);
-  await site.restart();
-  expect(await site.must("get access orders --identity safe")).toContain("orders");
-});
-
 test("a timer's backup is restored by every operator who is not revoked, but not by the timer or a thief", async () => {
   const site = await aSecuredServer();
   cpSync(site.path(".weir/identity"), site.path("safe"), { recursive: true });
@@ -103,11 +74,16 @@ test("a timer's backup is restored by every operator who is not revoked, but not
   const [replica = ""] = readdirSync(site.path("saved"));
   for (const name of readdirSync(site.path("saved", replica)))
     expect(readFileSync(site.path("saved", replica, name), "latin1")).not.toContain("PRIVATE KEY");
-  for (const identity of ["timer", "bob", "none"]) {
+  for (const identity of ["timer", "bob"]) {
     const { exit, err } = await site.run(`restore saved --state-dir other --identity ${identity}`);
-    expect([exit, err]).toEqual([2, expect.stringMatching(/encrypted for admin \S+, ann \S+;/)]);
+    expect([exit, err]).toEqual([2, expect.stringMatching(/encrypted for admin \S+, ann \S+ \(/)]);
     expect(existsSync(site.path("other"))).toBe(false);
   }
+  const stolen = await site.run("restore saved --state-dir stolen --identity none");
+  expect(stolen.err).toContain("the server cannot start without its key");
+  const forged = await site.run("init --state-dir stolen --identity thief");
+  expect(forged.err).toContain("replica-key.pem is missing");
+
   await site.must("restore saved --state-dir drill --identity safe");
   await site.must("restore saved --identity ann --state-dir .weir/server");
   await site.restart();

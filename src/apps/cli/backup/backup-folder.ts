@@ -1,3 +1,10 @@
+/** The means to decrypt the replica's key in a backup. */
+export interface Unlocking {
+  readonly backupKeys: readonly string[];
+  /** Whether to write nothing if the backup is encrypted only for other keys. */
+  readonly isRequired: boolean;
+}
+
 /** A backup folder, with one subfolder of state files per replica. All methods throw MeshError. */
 export interface BackupFolder {
   /** Throws if the folder is not empty. */
@@ -10,12 +17,11 @@ export interface BackupFolder {
   /**
    * Verifies all files before writing any, and never overwrites. @param replicaId optional if the backup has one
    * replica
-   * @param backupKeys the keys that may decrypt the replica's key; needless if `stateDir` holds that key
-   * @returns `lacksKey` if the backup holds no key at all, so that the operator must still copy the replica's key
+   * @returns `lockedFor` if the replica's key was not restored: the operators who can restore it, if any
    */
   restore(
     replicaId: string | undefined,
     stateDir: string,
-    backupKeys?: readonly string[],
-  ): Promise<{ replicaId: string; files: string[]; lacksKey?: true }>;
+    unlocking?: Unlocking,
+  ): Promise<{ replicaId: string; files: string[]; lockedFor?: string[] }>;
 }

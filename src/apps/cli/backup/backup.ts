@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { NO_IDENTITY } from "../../../shared/core/trust.ts";
 import {
   accessSettingsOf,
   addClientOptions,
@@ -107,12 +108,13 @@ async function restoreFiles(
   stateDir: string,
 ): Promise<void> {
   const { terminal } = context;
-  const { replicaId, output } = options;
+  const { replicaId, output, identity = NO_IDENTITY } = options;
   const backupKeys = await backupKeysOf(context, options);
+  const unlocking = { backupKeys, isRequired: identity !== NO_IDENTITY };
   const restored = await (await context.backupFolder(folder)).restore(
     replicaId,
     stateDir,
-    backupKeys,
+    unlocking,
   );
   const hasCa = restored.files.includes("authority");
   const accepted = hasCa ? await (await context.localIdentity()).accepted(stateDir) : [];
@@ -129,8 +131,7 @@ async function restoreFiles(
     terminal.out(`${printable(done)}\n`);
     if (hasCa) terminal.say([REVIVES, ...accepted.map(printable)].join("\n  "));
   }
-  if (restored.lacksKey)
-    terminal.say(printable(`next, copy this replica's replica-key.pem into ${stateDir}`));
+  if (restored.lockedFor) terminal.say(printable(missingKeyText(restored.lockedFor, stateDir)));
   if (hasCa && (await context.localIdentity()).ownNatsMemberIn(stateDir) !== undefined) {
     terminal.say(
       "if the machines have new addresses, restore only this replica and rebuild the cluster from it before you start it:",
@@ -147,6 +148,12 @@ async function restoreFiles(
   terminal.say(
     "if JetStream was lost too, start the replicas, then run: weir restore --to-nats --server ADDRESS",
   );
+}
+
+function missingKeyText(operators: readonly string[], stateDir: string): string {
+  const copy = `copy this replica's replica-key.pem into ${stateDir}`;
+  if (operators.length === 0) return `next, ${copy}`;
+  return `the server cannot start without its key: empty ${stateDir} and restore again with the --identity of ${operators.join(" or ")}, or ${copy}`;
 }
 
 function explainPause({ terminal }: CliContext, regions: readonly string[]): void {

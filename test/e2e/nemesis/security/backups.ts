@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from "node:fs";
-import { mkdir, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { NemesisMesh } from "../mesh.ts";
@@ -51,11 +51,10 @@ export class Backups {
   /** Restores a backup into the empty state directory of its replica. */
   async restore({ folder, replica, key }: Backup): Promise<void> {
     const { stateDir, name } = replica;
-    await mkdir(stateDir, { recursive: true });
-    await writeFile(join(stateDir, KEY_FILE), key, { mode: 0o600 });
     const restore = ["restore", folder, "--state-dir", stateDir, "--replica-id", name];
     const { exit, stderr } = await this.#mesh.stage.command(restore);
     if (exit !== 0) throw new Error(`weir restore: ${stderr}`);
+    await writeFile(join(stateDir, KEY_FILE), key, { mode: 0o600 });
   }
 }
 

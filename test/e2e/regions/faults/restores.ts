@@ -1,4 +1,4 @@
-import { copyFile, mkdir, rename } from "node:fs/promises";
+import { copyFile, rename } from "node:fs/promises";
 import { admits } from "../checks/probes.ts";
 import type { Situation } from "../history.ts";
 import { LIMITS_MS, PATIENCE_MS } from "../observer.ts";
@@ -90,13 +90,12 @@ export async function restoreAndResume(world: World, name: Standalone): Promise<
 
 async function restore(region: Region, keyFolder: string): Promise<void> {
   const { stateDir, environment } = region;
-  await mkdir(stateDir, { recursive: true });
-  await copyFile(`${keyFolder}/replica-key.pem`, `${stateDir}/replica-key.pem`);
   await environment.stage.commandOutput([
     "restore",
     region.path("backup"),
     `--state-dir=${stateDir}`,
   ]);
+  await copyFile(`${keyFolder}/replica-key.pem`, `${stateDir}/replica-key.pem`);
 }
 
 async function expectUnconnected({ observer }: World, region: Region): Promise<void> {

@@ -9,12 +9,11 @@ import { makeFolder } from "../../../../shared/files/make-folder.ts";
 import { markRestored } from "../../../../shared/files/restore-mark.ts";
 import { errorCode, storageFailedError } from "../../../../shared/files/storage-error.ts";
 import {
-  isReplicaKeyOf,
   replicaKeyIn,
   sealedKeysIn,
 } from "../../../control-plane/identity/io/state/authority-backup.ts";
-import { KEY_FILE, readKey } from "../../../control-plane/identity/io/state/signed-authority.ts";
-import type { BackupFolder } from "../backup-folder.ts";
+import { KEY_FILE } from "../../../control-plane/identity/io/state/signed-authority.ts";
+import type { BackupFolder, Unlocking } from "../backup-folder.ts";
 
 export function openBackupFolder(folder: string): BackupFolder {
   return {
@@ -31,11 +30,11 @@ export function openBackupFolder(folder: string): BackupFolder {
       const authority = authorityIn(own);
       return authority === undefined ? undefined : operatorsOf(authority);
     },
-    async restore(wanted, stateDir, backupKeys = []) {
+    async restore(wanted, stateDir, unlocking) {
       const replicaId = chosen(folder, wanted);
       const own = join(folder, folderName(replicaId));
       const files = verified(own);
-      const { key, lacksKey } = unlockReplicaKey(own, stateDir, backupKeys);
+      const { key, lockedFor } = unlockReplicaKey(own, unlocking);
       if (key !== undefined) files.set(KEY_FILE, Buffer.from(key));
       create(stateDir);
       const unlock = lockFolder(stateDir);
@@ -52,25 +51,23 @@ export function openBackupFolder(folder: string): BackupFolder {
       } finally {
         unlock();
       }
-      return { replicaId, files: [...files.keys()], ...(lacksKey && { lacksKey }) };
+      return { replicaId, files: [...files.keys()], ...(lockedFor && { lockedFor }) };
     },
   };
 }
 
 function unlockReplicaKey(
   folder: string,
-  stateDir: string,
-  backupKeys: readonly string[],
-): { key?: string; lacksKey?: true } {
+  unlocking: Unlocking | undefined,
+): { key?: string; lockedFor?: string[] } {
   const authority = authorityIn(folder);
   if (authority === undefined) return {};
-  const key = replicaKeyIn(authority, backupKeys);
+  const key = replicaKeyIn(authority, unlocking?.backupKeys ?? []);
   if (key !== undefined) return { key };
-  if (isReplicaKeyOf(authority, readKey(join(stateDir, KEY_FILE)))) return {};
-  const operators = operatorsOf(authority);
-  if (operators.length === 0) return { lacksKey: true };
+  const lockedFor = operatorsOf(authority);
+  if (!unlocking?.isRequired || lockedFor.length === 0) return { lockedFor };
   throw refusal(
-    `nothing was restored, because the server could not start without its key, which is encrypted for ${operators.join(", ")}; give the --identity of one of them, or first copy the replica's ${KEY_FILE} into ${stateDir}`,
+    `--identity holds no key for this backup, which is encrypted for ${lockedFor.join(", ")}`,
   );
 }
 

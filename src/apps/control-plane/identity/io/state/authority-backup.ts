@@ -49,19 +49,14 @@ export function replicaKeyIn(body: string, backupKeys: readonly string[]): strin
     if (own === undefined) continue;
     try {
       const key = unsealText(own.sealed, backupKey);
-      if (isReplicaKeyOf(body, key)) return key;
+      const state = parseVerifiedAuthority(body);
+      if (state && secretsFor(state.authority, key)) return key;
     } catch (cause) {
       throw damaged(cause);
     }
     throw damaged();
   }
   return undefined;
-}
-
-/** Whether a server can start with this key and a backup's `authority` file. */
-export function isReplicaKeyOf(body: string, key: string | undefined): boolean {
-  const state = parseVerifiedAuthority(body);
-  return state !== undefined && key !== undefined && secretsFor(state.authority, key) !== undefined;
 }
 
 function damaged(cause?: unknown): MeshError {

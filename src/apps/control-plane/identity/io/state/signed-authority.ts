@@ -140,7 +140,7 @@ export function readReplicaFiles(stateDir: string): ReplicaFiles | undefined {
   return { key, nextKey, state };
 }
 
-export function readKey(path: string): string | undefined {
+function readKey(path: string): string | undefined {
   try {
     const key = readFileSync(path, "utf8");
     return key.includes("PRIVATE KEY") && publicKeyOf(key) ? key : undefined;
