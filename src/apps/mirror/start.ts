@@ -1,3 +1,4 @@
+import { basename } from "node:path/posix";
 import type { ClientDependencies } from "../../client/client-dependencies.ts";
 import { ControlPlaneClient } from "../../client/control-plane-client.ts";
 import { EndpointCache } from "../../client/endpoint-cache.ts";
@@ -11,7 +12,7 @@ import { repeatEvery } from "../../shared/timing/repeat.ts";
 import { ClientCacheWait } from "./client-cache-wait.ts";
 import type { MirrorSettings } from "./config.ts";
 import { MIRROR_ENTRY_PREFIX } from "./core/entry-formats.ts";
-import { type MirroredService, mirrorEntryPrefix } from "./core/mirrored-service.ts";
+import { type MirroredService, meshIdIn, mirrorEntryPrefix } from "./core/mirrored-service.ts";
 import type { ServiceMigrationProgress } from "./core/service-move.ts";
 import type { ExternalRegistry, StoreFolder } from "./entry-store.ts";
 import { RegistryReconnector } from "./registry-reconnector.ts";
@@ -160,6 +161,13 @@ export class Mirror {
       );
     };
     while (!this.#services.every(isOver)) await pause(clock, REMOVED_CHECK_MS);
+    const unattributed = this.#services.flatMap((one) => one.unattributedEntries);
+    // A team that has shut its control plane down must still be able to clean up, so the only mesh counts as its own.
+    const [only, other] = new Set(unattributed.map((path) => meshIdIn(basename(path))));
+    if (only !== undefined && other === undefined) {
+      this.#identify(only);
+      return this.removed();
+    }
     const entries = this.#services.flatMap((one) => one.entriesOfOtherMirrors);
     if (entries.length > 0)
       log.warn(
@@ -171,11 +179,10 @@ export class Mirror {
         {},
         "the control plane is unreachable; imported instances stay in Weir until their leases expire, and drains wait for the mirror until you repeat the removal",
       );
-    const unattributed = this.#services.flatMap((one) => one.unattributedEntries);
     if (unattributed.length > 0)
       log.error(
         { entries: unattributed },
-        "only the control plane can tell which entries are this mesh's; start it, or repeat the removal with the entries' mesh ID: --name mesh-ID",
+        "the entries are of several meshes; start the control plane, or repeat the removal with this mesh's ID: --name mesh-ID",
       );
     const paths = this.#services
       .filter((one) => !one.isGoneFromStore || one.isRefusedByWeir)
@@ -197,6 +204,12 @@ export class Mirror {
     this.#replica.close();
   }
 
+  #identify(mesh: string): void {
+    this.#mesh = mesh;
+    for (const { mirrored } of this.#services) Object.assign(mirrored, namingOf(mesh, mirrored));
+    this.#relink();
+  }
+
   /**
    * Polls the mesh's ID and mode, because the watch carries neither, and a mirror with a bearer token receives no trust updates.
    * The first ID is kept, so that the mirror still removes its entries after the control plane has lost its state.
@@ -208,12 +221,7 @@ export class Mirror {
     try {
       const caller = await this.#replica.api?.rights.getCaller({});
       if (caller === undefined || this.#isStopped) return;
-      if (!this.#mesh && caller.meshId !== this.#mesh) {
-        this.#mesh = caller.meshId;
-        for (const { mirrored } of this.#services)
-          Object.assign(mirrored, namingOf(this.#mesh, mirrored));
-        this.#relink();
-      }
+      if (!this.#mesh && caller.meshId !== this.#mesh) this.#identify(caller.meshId);
       for (const one of this.#services) one.meshModeRead(caller.mode);
     } catch (error) {
       this.#deps.log.warn(

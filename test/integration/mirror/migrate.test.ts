@@ -134,6 +134,9 @@ test("two meshes that migrate from one Consul keep each other's entries, even fo
   expect(await listed()).toBe("8081,8083 v1");
   expect(await aMigration([...withoutWeir, "--name", meshId]).exited).toBe(0);
   expect(await listed()).toBe("8083 v1");
+  // The entries of the only remaining mesh need no name.
+  expect(await aMigration(withoutWeir).exited).toBe(0);
+  expect(await listed()).toBe("");
 });
 
 test("a removal also ends the drains' wait for a service that has no instance left", async () => {

@@ -62,6 +62,11 @@ export const FORBIDDEN_VALUE = "\0forbidden";
 /** Matches the mesh's ID in an entry name. The control plane derives the ID from a time, so a later ID is larger. */
 const MESH_ID = /(?<=^(?:member_)?weir:)mesh-([0-9a-z]{8,11})\.(?=[^.:]+\.[^.:]+:)/;
 
+/** Returns the mesh's ID in an entry name; `""` if it has none. */
+export function meshIdIn(name: string): string {
+  return MESH_ID.exec(name)?.[0].slice(0, -1) ?? "";
+}
+
 /** @param mesh the mesh's name or ID, which separates meshes that share a folder; empty if its replicas report no ID */
 export function mirrorEntryPrefix(
   mesh: string,
