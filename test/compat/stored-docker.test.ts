@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import {
   openAddressFile,
   openImageFile,
+  openPortFile,
   openRegistrationFile,
 } from "../../src/apps/agent/docker/io/state-files.ts";
 import type { CacheDirectory } from "../../src/apps/agent/runtime/io/state-directory.ts";
@@ -11,6 +12,7 @@ import { scratchFolder } from "../support/harness/scratch-folder.ts";
 import {
   DOCKER_ADDRESSES,
   DOCKER_IMAGES,
+  DOCKER_PORTS,
   DOCKER_REGISTRATIONS,
   DOCKER_SUBNET,
 } from "./fixtures/contents.ts";
@@ -34,4 +36,8 @@ test("a Docker agent's registrations written by commit cadd6688 load completely"
 
 test("a Docker agent's images written by commit 58b2fc9a load completely", () => {
   expect(openImageFile(copyOf("58b2fc9a"), quietLog).saved).toEqual(DOCKER_IMAGES);
+});
+
+test("a Docker agent's found ports written by commit e12edcb10 load completely", () => {
+  expect(openPortFile(copyOf("e12edcb10"), quietLog).saved).toEqual(DOCKER_PORTS);
 });
