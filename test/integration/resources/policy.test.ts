@@ -1,11 +1,15 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { openFileStore } from "../../../src/apps/control-plane/resources/io/file-store.ts";
 import {
   DiscoveryServiceClient,
   type ResolveResponse,
 } from "../../../src/gen/weir/v1/discovery.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
+import { resourceKey } from "../../../src/shared/core/resource.ts";
 import { connectTestClient } from "../../support/control-plane/grpc-test-server.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 
 /** Sets up a terminal that runs real `weir` processes, including a server that can be restarted. */
@@ -69,6 +73,27 @@ test("a policy imported into another server is served to the service's clients",
     client.resolve(request, (error, response) => (error ? reject(error) : resolve(response)));
   });
   expect(resolved.service?.defaults?.policy).toBe("source_hash");
+});
+
+test("a stored Route that opens a guarded path can be imported, although `weir apply` refuses it", async () => {
+  const { folder, start, run } = stage();
+  const rules = [
+    { name: "office", matches: [{ path: { prefix: "/admin" } }], networks: { allow: [] } },
+    { name: "shop", matches: [{ host: "shop.test" }] },
+  ];
+  const store = openFileStore(join(folder, "one/policies"), new FakeClock());
+  const key = resourceKey("Route", serviceKey("default", "edge"));
+  const spec = JSON.stringify({ rules });
+  await store.write({ key, spec, expected: "", changedBy: "ann", changeId: "1" });
+  await store.close();
+  await start("--state-dir", "two");
+  writeFileSync(
+    join(folder, "r.json"),
+    JSON.stringify({ kind: "Route", name: "edge", spec: { rules } }),
+  );
+  const refused = await run("apply", "-f", "r.json");
+  expect(refused.weir.stderr).toContain("rule shop takes requests from rule office");
+  expect((await run("policy", "import", "one/policies")).weir.stdout).toContain("imported 1");
 });
 
 test("--namespace refuses a file that names another namespace, and nothing changes", async () => {

@@ -182,7 +182,7 @@ test("every gateway response has the Route's headers, a request id and CORS head
       }),
       {
         ...at("/", {}),
-        matches: [{ method: "PUT" }, { path: { prefix: "/a" } }],
+        matches: [{ method: "PUT", path: { prefix: "/b" } }, { path: { prefix: "/a" } }],
         networks: { allow: ["127.0.0.1"] },
       },
       { matches: [{ path: { exact: "/robots.txt" } }], response: { body: "Disallow: /ü" } },

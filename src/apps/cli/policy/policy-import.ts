@@ -63,6 +63,7 @@ async function importOne(
       : api.resources.applyResources({
           resources: [{ name, spec, ...unstored }],
           sources: [],
+          imported: true,
           ...change,
         }));
     return { kind: name.kind, policy, outcome: "imported", warning };

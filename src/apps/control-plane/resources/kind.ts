@@ -29,6 +29,11 @@ export interface ResourceKind<Spec = unknown> {
   whyInvalidName?(name: { readonly namespace: string; readonly name: string }): string | undefined;
   /** Returns the mistakes in a spec that depend on its service, which the schema does not know. */
   violationsFor?(spec: Spec, service: ServiceKey): FieldViolation[];
+  /**
+   * Returns the ways in which a valid spec would admit requests that it claims to refuse. A change to such a spec is
+   * rejected. A spec that is already stored stays in force and can be imported, because its loss would admit even more.
+   */
+  dangersOf?(spec: Spec, service: ServiceKey): string[];
   /** Completes an applied or restored spec with fields of the stored spec that the control plane has filled in. */
   inherit?(spec: Spec, stored: Spec): Spec;
   /** The capability that all replicas need to store this kind, and agents to apply it. Default: `resources`. */

@@ -11,6 +11,8 @@ export interface SubmittedResource extends ResourceName {
   readonly etag: string;
   /** The label for this resource in error messages; `""` to use its name. */
   readonly source: string;
+  /** Whether the resource is copied from another server's store. */
+  readonly isImported?: boolean | undefined;
 }
 
 /** The result of a change. With `isValidateOnly`, a revision that would be new has the number 0. */

@@ -1,6 +1,6 @@
 import type { PolicyChangeRequest } from "../../../api/policy-service.ts";
 import type { ReplicaCapability } from "../../../shared/core/capabilities.ts";
-import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { type FieldViolation, MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import {
   keyOfName,
@@ -99,7 +99,9 @@ export class Resources {
         found = addViolation(found, place, `${describeResourceKey(key)} is given twice`);
       if (typeof spec === "string")
         changes.set(key, { key, spec: this.#completed(kind, key, spec), etag: one.etag });
-      for (const { field, description } of typeof spec === "string" ? [] : spec) {
+      const violations =
+        typeof spec === "string" ? this.#dangers(kind, key, spec, one.isImported) : spec;
+      for (const { field, description } of violations) {
         found = addViolation(found, `${place}: ${field}`, description);
       }
     }
@@ -111,6 +113,17 @@ export class Resources {
       request,
     );
     return kept.flatMap((one) => one ?? written.splice(0, 1));
+  }
+
+  #dangers(
+    kind: ResourceKind,
+    key: ResourceKey,
+    spec: string | undefined,
+    isImported = false,
+  ): FieldViolation[] {
+    if (isImported || spec === undefined || spec === this.store.history.get(key)?.spec) return [];
+    const dangers = kind.dangersOf?.(JSON.parse(spec), serviceOfResource(key)) ?? [];
+    return dangers.map((description) => ({ field: "spec", description }));
   }
 
   #completed(kind: ResourceKind, key: ResourceKey, spec: string): string {
@@ -216,6 +229,8 @@ export class Resources {
       );
     }
     const spec = validateSpecValue(kind, JSON.parse(this.#completed(kind, key, found.spec)));
+    const dangers = this.#dangers(kind, key, spec);
+    if (dangers.length > 0) throw invalidArgument(dangers);
     return this.#writeOne({ key, spec, etag: request.etag }, request);
   }
 

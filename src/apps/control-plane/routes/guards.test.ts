@@ -157,6 +157,114 @@ test("a Route review gives no bypass warning for a catch-all response, or if the
   expect(guardBypassWarnings(compileRouteSpec({ rules }))).toEqual([]);
 });
 
+const EDGE = { kind: "Route", namespace: "default", name: "edge" };
+const CHANGE = { etag: "", isValidateOnly: false, requestId: "" };
+const ANN = { name: "ann", peer: "" };
+const under = (prefix: string): MatchSpec[] => [{ path: { prefix } }];
+const TO_APP = { backends: [{ service: "app" }] };
+const OFFICE = { name: "office", matches: [ADMIN], networks };
+const SHOP = { name: "shop", matches: [{ host: "shop.test" }] };
+const V1 = { name: "v1", matches: under("/v1"), rewrite: { prefix: "/" }, ...TO_APP };
+
+function aRouteStore() {
+  const { resources } = aControlPlane(new FakeClock()).access;
+  const apply = (route: RouteSpec, isImported = false) => {
+    const wanted = { ...EDGE, spec: JSON.stringify(route), etag: "", source: "", isImported };
+    return resources.apply(ANN, [wanted], CHANGE);
+  };
+  return { resources, apply };
+}
+
+test.each<[string, RouteSpec, string]>([
+  ["a host", { rules: [OFFICE, SHOP] }, "rule shop takes requests from rule office"],
+  ["a longer prefix", { rules: [OFFICE, { matches: under("/admin/a") }] }, "any.example/admin/a"],
+  ["a method", { rules: [OFFICE, { matches: [{ ...ADMIN, method: "PUT" }] }] }, "PUT any.example"],
+  ["a regex", { rules: [OFFICE, { matches: [{ path: { regex: ".*\\.js" } }] }] }, "/admin/a.js"],
+  [
+    "a host with a filter of its own",
+    { rules: [OFFICE, { ...SHOP, networks: { deny: ["10.1.0.0/16"] } }] },
+    "without its networks",
+  ],
+  [
+    "a host, despite a fixed 403",
+    { rules: [{ matches: [ADMIN], response: { status: 403 } }, SHOP] },
+    "without its response",
+  ],
+  [
+    "a rewrite, despite a guarded rule",
+    { rules: [{ ...OFFICE, ...TO_APP }, V1] },
+    "rule v1 reaches /admin of its backend without the filters of office, for example GET any.example/v1/admin",
+  ],
+  ["a rewrite, despite a guard", { guards: [OFFICE], rules: [TO_APP, V1] }, "/v1/admin"],
+  [
+    "the path that a guarded one is rewritten to",
+    { guards: [{ jwt }, { matches: under("/v1/admin"), networks }], rules: [TO_APP, V1] },
+    "without the filters of guard-2, for example GET any.example/admin",
+  ],
+  [
+    "another name of a guard's host",
+    { guards: [{ matches: [{ host: "edge.weir" }], networks }] },
+    "guard guard-1 matches the host edge.weir",
+  ],
+  [
+    "another name of a guarded rule's host",
+    { rules: [{ matches: [{ host: "edge.weir" }], jwt }] },
+    "rule rule-1 matches the host edge.weir",
+  ],
+])("a Route that opens a guarded path through %s is refused", async (_, route, reason) => {
+  await expect(aRouteStore().apply(route)).rejects.toThrow(reason);
+});
+
+test.each<[string, RouteSpec]>([
+  ["a guard beside a host", { guards: [OFFICE], rules: [SHOP] }],
+  ["the same filter in both rules", { rules: [OFFICE, { ...SHOP, networks }] }],
+  ["a host that only redirects", { rules: [OFFICE, { ...SHOP, redirect: { host: "a.test" } }] }],
+  ["a host with a fixed response", { rules: [OFFICE, { ...SHOP, response: {} }] }],
+  ["a host beside a fixed page", { rules: [{ matches: [ADMIN], response: {} }, SHOP] }],
+  [
+    "an inner path with a filter of its own",
+    { rules: [OFFICE, { matches: under("/admin/a"), networks: { allow: ["10.1.0.0/16"] } }] },
+  ],
+  [
+    "an inner path below a fixed 404",
+    { rules: [{ matches: [ADMIN], response: { status: 404 } }, { matches: under("/admin/a") }] },
+  ],
+  [
+    "a rewrite for another backend",
+    { guards: [OFFICE], rules: [{ backends: [{ service: "web" }] }, V1] },
+  ],
+  ["a rewrite that the guard sees", { guards: [OFFICE], rules: [{ ...V1, backends: undefined }] }],
+  ["a rewrite with a filter of its own", { guards: [OFFICE], rules: [TO_APP, { ...V1, jwt }] }],
+  [
+    "a rewrite whose path the guard lists",
+    { guards: [{ networks, matches: [ADMIN, ...under("/v1/admin")] }], rules: [TO_APP, V1] },
+  ],
+  [
+    "a rewrite whose path the guard exempts",
+    { guards: [{ ...OFFICE, except: under("/v1") }], rules: [TO_APP, V1] },
+  ],
+  [
+    "1,500 hosts with filters",
+    {
+      rules: Array.from({ length: 1_500 }, (_, i) => ({ matches: [{ host: `h${i}` }], networks })),
+    },
+  ],
+])("a Route with %s is accepted", async (_, route) => {
+  expect(await aRouteStore().apply(route)).toHaveLength(1);
+});
+
+test("a stored Route with an open path can be imported and applied again, but not changed or rolled back to", async () => {
+  const { resources, apply } = aRouteStore();
+  const route = { rules: [OFFICE, SHOP] };
+  const [{ revision } = expect.unreachable()] = await apply(route, true);
+  expect(await apply(route)).toMatchObject([{ revision }]);
+  await expect(apply({ ...route, requestId: true })).rejects.toThrow("rule office");
+  await apply({ guards: [OFFICE], rules: [SHOP] });
+  await expect(resources.rollback(ANN, EDGE, revision.revision, CHANGE)).rejects.toThrow(
+    "rule office",
+  );
+});
+
 test("a Route converted for older agents returns 503 only for rules whose restrictions they cannot enforce", () => {
   const otherIssuers = [{ ...jwt, issuer: "c", claimHeaders: { user: "sub" } }];
   const route: RouteSpec = {

@@ -33,7 +33,7 @@ import { reviewResources, reviewServices } from "./callers/caller-review.ts";
 import { type CallerSources, connectedCallers } from "./callers/connected-callers.ts";
 import { describeDifferences } from "./callers/describe-differences.ts";
 import { routeDifferences } from "./callers/route-differences.ts";
-import { guardBypassWarnings } from "./core/bypassed-guards.ts";
+import { GUARD_ADVICE, guardBypassWarnings } from "./core/bypassed-guards.ts";
 import {
   meshHostWarnings,
   placeholderWarnings,
@@ -185,9 +185,7 @@ function callerWarnings(
 /** These warnings are never truncated, because each may reveal an unprotected path. */
 function bypassWarnings(rules: ServiceRules): string[] {
   const lines = guardBypassWarnings(rules);
-  const advice =
-    "to protect a host or path whichever rule routes it, move the filters to `guards`, and list public paths under `except`";
-  return lines.length === 0 ? [] : [...lines, advice];
+  return lines.length === 0 ? [] : [...lines, GUARD_ADVICE];
 }
 
 function explainRouteRequest(

@@ -1,6 +1,7 @@
 import {
   hasFilterFields,
   hasGuardFields,
+  hasGuards,
   withoutFilterFields,
   withoutGuardFields,
 } from "../../../routing/core/guarded-route.ts";
@@ -15,10 +16,16 @@ import {
   type RouteSpec,
 } from "../../../routing/core/route-spec.ts";
 import { referencedGroupNumbers } from "../../../routing/core/rule-path.ts";
+import { compileRules } from "../../../routing/core/service-rules.ts";
 import { resolveServiceKey } from "../../../routing/core/split.ts";
-import { routeSchema } from "../../../routing/schema/route-schema.ts";
+import { routeSchema, SPEC_VALUE_PARSERS } from "../../../routing/schema/route-schema.ts";
 import { headerChangeProblem } from "../../../routing/schema/rule-parts.ts";
 import type { ResourceKind } from "../resources/kind.ts";
+import { GUARD_ADVICE, openedPaths } from "./core/bypassed-guards.ts";
+import { meshHostWarnings } from "./core/gateway-review.ts";
+
+/** Keeps the refusal readable when many rules have the same mistake. */
+const MAX_OPENED_PATHS = 3;
 
 export const ROUTE: ResourceKind<RouteSpec> = {
   name: ROUTE_KIND,
@@ -50,6 +57,15 @@ export const ROUTE: ResourceKind<RouteSpec> = {
             description: `must be ${own}; only a fallback or the backend of a rule can be another service`,
           },
     ),
+  dangersOf(spec, service) {
+    if (!hasGuards(spec)) return [];
+    const rules = compileRules(service, spec, undefined, SPEC_VALUE_PARSERS);
+    const opened = openedPaths(rules).slice(0, MAX_OPENED_PATHS);
+    return [
+      ...meshHostWarnings(rules),
+      ...(opened.length === 0 ? [] : [[...opened, GUARD_ADVICE].join("; ")]),
+    ];
+  },
   needsNoInstances: ({ backends: top = [], rules = [] }) =>
     top.some(({ fallback, service }) => fallback && service) ||
     rules.some(

@@ -78,6 +78,11 @@ export interface ApplyResourcesRequest {
   requestId: string;
   /** An optional label for each resource, such as its file name, for use in error messages. */
   sources: string[];
+  /**
+   * True if the resources are copied from another server's store. Like a Route that is already stored, an imported Route
+   * is then accepted even if it leaves a guarded path open.
+   */
+  imported?: boolean | undefined;
 }
 
 /** The result of one change. */
@@ -415,7 +420,7 @@ export const Resource: MessageFns<Resource> = {
 };
 
 function createBaseApplyResourcesRequest(): ApplyResourcesRequest {
-  return { resources: [], validateOnly: false, requestId: "", sources: [] };
+  return { resources: [], validateOnly: false, requestId: "", sources: [], imported: undefined };
 }
 
 export const ApplyResourcesRequest: MessageFns<ApplyResourcesRequest> = {
@@ -431,6 +436,9 @@ export const ApplyResourcesRequest: MessageFns<ApplyResourcesRequest> = {
     }
     for (const v of message.sources) {
       writer.uint32(34).string(v!);
+    }
+    if (message.imported !== undefined) {
+      writer.uint32(40).bool(message.imported);
     }
     return writer;
   },
@@ -478,6 +486,14 @@ export const ApplyResourcesRequest: MessageFns<ApplyResourcesRequest> = {
             }
 
             message.sources.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.imported = reader.bool();
             continue;
           }
         }

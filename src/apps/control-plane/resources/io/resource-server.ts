@@ -28,7 +28,8 @@ export function resourceService(resources: ResourceService): GrpcService {
       checkBatchLimit(request.resources.length, "resources");
       const wanted = request.resources.map(({ name, spec, etag }, i) => {
         const source = request.sources[i]?.slice(-200) ?? "";
-        return { ...nameFromWire(name, `${source || `resources[${i}]`}: `), spec, etag, source };
+        const named = nameFromWire(name, `${source || `resources[${i}]`}: `);
+        return { ...named, spec, etag, source, isImported: request.imported };
       });
       const changed = await resources.apply(
         principal,

@@ -2,7 +2,9 @@ import type { FilterField } from "../../../../routing/core/filter-spec.ts";
 import type { CompiledMatch } from "../../../../routing/core/request-match.ts";
 import { mandatoryFiltersOf } from "../../../../routing/core/route-fields.ts";
 import type { CompiledRule, ServiceRules } from "../../../../routing/core/service-rules.ts";
+import { backendsAndFallbacks } from "../../../../routing/core/split.ts";
 import { coversOverlap, exampleRequestsFor, mayOverlap } from "./match-overlap.ts";
+import { rewriteBypasses } from "./rewritten-paths.ts";
 
 /** Limits the rule pairs to compare: their number grows quadratically, and the search blocks the main thread. */
 const MAX_COMPARED_PAIRS = 1_000_000;
@@ -18,6 +20,9 @@ interface Overlap {
   readonly lost: readonly FilterField[];
 }
 
+export const GUARD_ADVICE =
+  "to protect a host or path whichever rule routes it, put the filters in `guards`, with every path that leads there under `matches`, and public paths under `except`";
+
 /** Caches the results, because each evaluation of the alarms checks every Route. */
 const cache = new WeakMap<ServiceRules, readonly string[]>();
 
@@ -26,41 +31,68 @@ const cache = new WeakMap<ServiceRules, readonly string[]>();
  * request. If the overlap can be neither proved nor ruled out, the rule is reported without an example.
  */
 export function guardBypassWarnings(rules: ServiceRules): readonly string[] {
-  const lines = cache.get(rules) ?? describeAll(rules);
+  const lines = cache.get(rules) ?? describeAll(rules, () => true);
   cache.set(rules, lines);
   return lines;
 }
 
-function describeAll({ normalIndex: index }: ServiceRules): string[] {
-  const { overlaps, isComplete } = overlapsIn(index.matches);
+/** Returns those of `guardBypassWarnings` for which a Route is refused. */
+export function openedPaths(rules: ServiceRules): string[] {
+  return describeAll(rules, opensPath);
+}
+
+function opensPath({ guarded, rival, lost }: Overlap): boolean {
+  const { spec, split } = rival.target;
+  const hasBackend = backendsAndFallbacks(split).some(({ status }) => status === undefined);
+  if (spec.redirect !== undefined || !hasBackend) return false;
+  // A match inside the guarded one is a deliberate exception, if its rule replaces the filter or the fixed response.
+  const isInside = coversOverlap(guarded, [rival]);
+  return lost.some((field) =>
+    field === "response"
+      ? !isInside && (guarded.target.spec.response?.status ?? 200) >= 400
+      : !isInside || spec[field] === undefined,
+  );
+}
+
+function describeAll(rules: ServiceRules, counts: (overlap: Overlap) => boolean): string[] {
+  const index = rules.normalIndex;
+  const { overlaps, isComplete } = overlapsIn(index.matches, counts);
   const byRules = Map.groupBy(
     overlaps,
     ({ guarded, rival }) => `${rival.target.name} ${guarded.target.name}`,
   );
   const lines = [...byRules.values()].flatMap((those) => describe(those, index) ?? []);
-  return isComplete ? lines : [...lines, INCOMPLETE];
+  return [...rewriteBypasses(rules), ...lines, ...(isComplete ? [] : [INCOMPLETE])];
 }
 
 /** @param matches in the order of precedence */
-function overlapsIn(matches: readonly CompiledMatch<CompiledRule>[]): {
+function overlapsIn(
+  matches: readonly CompiledMatch<CompiledRule>[],
+  counts: (overlap: Overlap) => boolean,
+): {
   overlaps: Overlap[];
   isComplete: boolean;
 } {
   const overlaps: Overlap[] = [];
   const rules = new Set(matches.map(({ target }) => target));
   const protections = new Map(Array.from(rules, (rule) => [rule, protectionOf(rule)]));
+  const byHost = Map.groupBy(matches, ({ host }) => host);
   let comparedCount = 0;
-  for (const [rank, guarded] of matches.entries()) {
+  for (const guarded of matches) {
     const needed = [...(protections.get(guarded.target) ?? [])].filter(
       ([field]) => field !== "response" || !isCatchAll(guarded),
     );
     if (needed.length === 0) continue;
-    for (const rival of matches.slice(0, rank).filter((one) => mayOverlap(guarded, one))) {
-      const lost = needed.flatMap(([field, text]) =>
-        protections.get(rival.target)?.get(field) === text ? [] : field,
-      );
-      if (lost.length > 0) overlaps.push({ guarded, rival, lost });
-    }
+    // No wildcard outranks an exact host.
+    const related = guarded.host.startsWith("*") ? matches : (byHost.get(guarded.host) ?? []);
+    const rank = related.indexOf(guarded);
+    const rivals = related.slice(0, rank).filter((one) => mayOverlap(guarded, one));
+    const found = rivals.map((rival): Overlap => {
+      const kept = protections.get(rival.target);
+      const lost = needed.flatMap(([field, text]) => (kept?.get(field) === text ? [] : field));
+      return { guarded, rival, lost };
+    });
+    overlaps.push(...found.filter((one) => one.lost.length > 0 && counts(one)));
     comparedCount += rank;
     if (comparedCount > MAX_COMPARED_PAIRS || overlaps.length > MAX_OVERLAPS)
       return { overlaps: overlaps.slice(0, MAX_OVERLAPS), isComplete: false };

@@ -31,14 +31,14 @@ export function unservedHostWarnings(
 }
 
 /** A service has several mesh names, and other Routes forward their own host, so a guard for one name is easy to avoid. */
-export function meshHostWarnings({ spec }: ServiceRules): string[] {
-  return (spec.guards ?? []).flatMap((guard, i) => {
-    const match = guard.matches?.find(({ host }) =>
-      host?.toLowerCase().endsWith(`.${MESH_DOMAIN}`),
-    );
+export function meshHostWarnings({ guards, ruleGuards }: ServiceRules): string[] {
+  return [...guards, ...ruleGuards.keys()].flatMap((one) => {
+    const { name, spec } = one;
+    const owner = "split" in one ? `rule ${name}` : `guard ${name}`;
+    const match = spec.matches?.find(({ host }) => host?.toLowerCase().endsWith(`.${MESH_DOMAIN}`));
     return match === undefined
       ? []
-      : `guard ${guardName(guard, i)} matches the host ${match.host}, so it misses requests that use another name of the service or come through another Route; remove the host from the match`;
+      : `${owner} matches the host ${match.host}, so it misses requests that use another name of the service or come through another Route; remove the host from the match`;
   });
 }
 
