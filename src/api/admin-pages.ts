@@ -88,6 +88,8 @@ export interface AdminPages {
     readonly access: AccessSpec & {
       /** Set if this release cannot read the service's Access. */
       readonly isUnreadable?: true;
+      /** Set if the empty `allow` list is the default of the mesh. */
+      readonly isDefault?: true;
       /** The callers that may enter an isolated namespace. Absent for a caller that may not list the namespace. */
       readonly namespaceAllow?: readonly AccessRule[] | undefined;
       /** The number of instances without mutual TLS, which enforce no access rules. */

@@ -77,6 +77,25 @@ export const ACCESS_RULES: readonly DiagnosisRule[] = [
     },
   },
   {
+    id: "mesh-access-ignored",
+    severity: "error",
+    title: "A replica is too old to enforce the MeshAccess resource",
+    why: "Agents that are connected to that replica accept every caller of a service that has no access rules.",
+    find({ callers, cluster }) {
+      const { replicaIds = [] } =
+        cluster?.waiting.find(({ capability }) => capability === "mesh-access") ?? {};
+      const isNeeded = callers?.some(({ isClosedByDefault }) => isClosedByDefault) === true;
+      return (
+        callers &&
+        (isNeeded ? replicaIds : []).map((id) => ({
+          subject: `server ${id}`,
+          what: "The replica ignores the resource.",
+          fix: "weir members    # then upgrade or stop the replicas of the older release",
+        }))
+      );
+    },
+  },
+  {
     id: "plaintext-in-strict",
     severity: "error",
     title: "A service requires mutual TLS (strict mode), but some instances do not support it",

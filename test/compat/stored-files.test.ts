@@ -357,3 +357,25 @@ test("a NamespaceAccess written by commit 2e5361a4 loads completely, and only it
   }
   await store.close();
 });
+
+test.each([
+  ["MeshAccess", "mesh", { default: "deny" }],
+  ["Access", "orders", { allow: [{ callers: ["web"], grpc: { service: "shop.Orders" } }] }],
+])(
+  "release 0.4.0 cannot start from a file with this %s, until it is deleted",
+  async (kind, name, content) => {
+    const folder = copyFixturesToFolder("2e5361a4/policies");
+    const store = openFileStore(join(folder, "policies"), clock);
+    const key = resourceKey(kind, serviceKey("default", name));
+    for (const [spec, version] of [
+      [JSON.stringify(content), "8"],
+      [undefined, "5"],
+    ] as const) {
+      await store.write({ key, spec, expected: "", changedBy: "test", changeId: version });
+      const files = readFolderFiles(folder);
+      for (const file of ["policies", "policies-guards"])
+        expect(files[file]?.split(" ")[1]).toBe(version);
+    }
+    await store.close();
+  },
+);

@@ -21,6 +21,8 @@ export function accessNotes(access: Access): string[] {
   const isRestricted = access.allow !== undefined || namespaceAllow.length > 0;
   return [
     access.isUnreadable && "This replica cannot read the service's Access resource.",
+    access.isDefault &&
+      "The mesh's MeshAccess resource applies, because the service has no allow list.",
     describeRefusals(access),
     ...namespaceAllow.map(
       (rule) =>

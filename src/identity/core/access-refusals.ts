@@ -1,9 +1,14 @@
 import type { ServiceKey } from "../../shared/core/names.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
+import { normalizePath } from "../../shared/core/normal-path.ts";
 import { type AccessRule, callerPattern } from "./access-rules.ts";
+import { grpcMethodAt } from "./grpc-methods.ts";
 
 /** The maximum length of a quoted request path, so that the explanation fits within the message size limit. */
 const MAX_QUOTED = 200;
+
+/** Excludes `*`, which would make the path a prefix, and the quotes that would let a caller add fields to the advice. */
+const PLAIN_REQUEST = /^[A-Z][A-Z-]{0,31} \/[\w\-.~%/:@$&+,;=!()]*$/;
 
 export interface RefusedRequest {
   readonly service: ServiceKey;
@@ -13,6 +18,7 @@ export interface RefusedRequest {
   readonly method: string;
   /** The request's path and query; `""` for a TCP connection. */
   readonly target: string;
+  readonly isGrpc: boolean;
 }
 
 /** @param isOverride whether strict mode comes from the service's Access resource rather than from the mesh */
@@ -27,24 +33,48 @@ export function whyStrictRefuses(
   );
 }
 
-/** @param own the rules in `all` that match the caller */
+/**
+ * @param all the service's rules; `undefined` if it has none, and the mesh denies calls by default
+ * @param own the rules in `all` that match the caller
+ */
 export function whyRulesRefuse(
-  { service, id, address, method, target }: RefusedRequest,
-  all: readonly AccessRule[],
+  request: RefusedRequest,
+  all: readonly AccessRule[] | undefined,
   own: readonly AccessRule[],
 ): string {
-  const caller = describeCaller(id, address);
-  const path = target.replace(/\?.*/, "").slice(0, MAX_QUOTED);
-  const action = target === "" ? "connect to" : `send ${method.slice(0, 20)} ${path} to`;
+  const { service, id, address, method, target, isGrpc } = request;
+  const path = target.replace(/\?.*/, "");
+  const action =
+    target === "" ? "connect to" : `send ${method.slice(0, 20)} ${path.slice(0, MAX_QUOTED)} to`;
   const { namespace, service: name } = splitServiceKey(service);
   const show = `weir get access ${name} -n ${namespace}`;
-  const refusal = `${caller} may not ${action} ${service}`;
-  if (own.length > 0) {
-    const places = own.slice(0, 5).map((rule) => `allow[${all.indexOf(rule)}]`);
-    return `${refusal}: Access ${service} allows it only the methods and paths of ${places.join(", ")}. Extend that rule (${show}), and run weir apply`;
-  }
-  const addition = id === "" ? "anonymous: true" : `callers: [${callerPattern(id, service)}]`;
-  return `${refusal}: no rule of Access ${service} names it. Add "- ${addition}" to its list allow (${show}), and run weir apply`;
+  const refusal = `${describeCaller(id, address)} may not ${action} ${service}`;
+  const who = id === "" ? "anonymous: true" : `callers: [${callerPattern(id, service)}]`;
+  // Extending an existing rule would also open the request to that rule's other callers, methods and paths.
+  const isNarrow = target !== "" && (isGrpc || own.length > 0);
+  const what = isNarrow ? fieldsMatchingOnly(request, path) : undefined;
+  const rule = what === undefined ? `"- ${who}"` : `"- { ${who}, ${what} }"`;
+  const advice = (list: string): string =>
+    isNarrow && what === undefined
+      ? "No rule can name exactly this request"
+      : `Add ${rule} to ${list}, and run weir apply`;
+  if (all === undefined)
+    return `${refusal}: the service has no access rules, so the MeshAccess resource denies every call. ${advice(`the list allow of Access ${service}`)}`;
+  const places = own.slice(0, 5).map((one) => `allow[${all.indexOf(one)}]`);
+  const cause =
+    own.length > 0
+      ? `Access ${service} allows it only the methods and paths of ${places.join(", ")}`
+      : `no rule of Access ${service} names it`;
+  return `${refusal}: ${cause}. ${advice(`its list allow (${show})`)}`;
+}
+
+/** Returns the YAML fields of a rule that match only the request's method and path; `undefined` if there are none. */
+function fieldsMatchingOnly({ method, isGrpc }: RefusedRequest, sent: string): string | undefined {
+  const path = normalizePath(sent) ?? "";
+  const grpc = isGrpc && method === "POST" ? grpcMethodAt(path) : undefined;
+  if (grpc !== undefined) return `grpc: { service: ${grpc.service}, method: ${grpc.method} }`;
+  const isNameable = path.length <= MAX_QUOTED && PLAIN_REQUEST.test(`${method} ${path}`);
+  return isNameable ? `methods: [${method}], paths: ['${path}']` : undefined;
 }
 
 export function whyNamespaceRefuses({ service, id, address }: RefusedRequest): string {

@@ -7,6 +7,7 @@ import {
   patternsCovering,
   readAccessSpec,
 } from "./access-rules.ts";
+import { MESH_ACCESS_KIND } from "./mesh-access.ts";
 
 export const NAMESPACE_ACCESS_KIND = "NamespaceAccess";
 
@@ -56,12 +57,18 @@ export function withNamespaceAccess(
 export function deliveredAccess(resources: readonly DeliveredResource[] | undefined): {
   readonly ofService: string;
   readonly ofNamespace: string;
+  /** Whether the `allow` list in `ofService` is the default of the mesh, because the service has none. */
+  readonly isDefault: boolean;
 } {
   const specOf = (wanted: string): string | undefined =>
     resources?.find(({ kind }) => kind === wanted)?.spec;
   const ofNamespace = specOf(NAMESPACE_ACCESS_KIND);
   const ofService = specOf(ofNamespace === undefined ? ACCESS_KIND : OWN_ACCESS_KIND);
-  return { ofService: ofService ?? "{}", ofNamespace: ofNamespace ?? "{}" };
+  return {
+    ofService: ofService ?? "{}",
+    ofNamespace: ofNamespace ?? "{}",
+    isDefault: specOf(MESH_ACCESS_KIND) !== undefined,
+  };
 }
 
 function intersect(

@@ -37,6 +37,7 @@ export class ExternalAccess {
   readonly #deps: ExternalAccessDependencies;
   readonly #spec: AccessSpec | undefined;
   readonly #boundary: AccessSpec | undefined;
+  readonly #isDefault: boolean;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
   #counts = { allowed: 0, refused: 0, audited: 0 };
 
@@ -45,9 +46,10 @@ export class ExternalAccess {
     resources: readonly DeliveredResource[] | undefined,
     deps: ExternalAccessDependencies,
   ) {
-    const { ofService, ofNamespace } = deliveredAccess(resources);
+    const { ofService, ofNamespace, isDefault } = deliveredAccess(resources);
     this.#service = service;
     this.#deps = deps;
+    this.#isDefault = isDefault;
     this.#spec = readAccessSpec(ofService);
     this.#boundary = readAccessSpec(ofNamespace);
   }
@@ -56,8 +58,8 @@ export class ExternalAccess {
    * @param target the path with its query; `""` for a TCP connection
    * @returns the target to send, which is normalised if a rule with paths has matched
    */
-  admit(method: string, target: string): string | Refusal {
-    const verdict = this.#judge(method, target);
+  admit(method: string, target: string, isGrpc = false): string | Refusal {
+    const verdict = this.#judge(method, target, isGrpc);
     this.#counts[typeof verdict === "string" || verdict.isAudit ? "allowed" : "refused"] += 1;
     if (typeof verdict === "string") return verdict;
     if (verdict.isAudit) this.#counts.audited += 1;
@@ -88,12 +90,12 @@ export class ExternalAccess {
   }
 
   /** @param target `undefined` stands for any request */
-  #judge(method: string, target: string | undefined): string | Refusal {
+  #judge(method: string, target: string | undefined, isGrpc = false): string | Refusal {
     const [service, spec, boundary] = [this.#service, this.#spec, this.#boundary];
     if (spec === undefined || boundary === undefined)
       return { refusal: `this release cannot read the access rules of ${service}; upgrade it` };
     const id = this.#deps.callerId?.() ?? "";
-    const request = { service, id, address: "this machine", method, target: target ?? "" };
+    const request = { service, id, address: "this machine", method, target: target ?? "", isGrpc };
     const isAnonymous = !id.startsWith("spiffe:");
     if (isAnonymous && spec.mode === "strict") return { refusal: whyStrictRefuses(request, true) };
     const ownRules = ({ allow }: AccessSpec): AccessSpec["allow"] =>
@@ -107,7 +109,7 @@ export class ExternalAccess {
     if (own === undefined || (target === undefined && own.length > 0)) return request.target;
     return (
       matchAccessRules(own, method, request.target) ?? {
-        refusal: whyRulesRefuse(request, spec.allow ?? [], own),
+        refusal: whyRulesRefuse(request, this.#isDefault ? undefined : spec.allow, own),
         isAudit: spec.audit,
       }
     );

@@ -20,6 +20,7 @@ import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import { type RegionRecords, readRegionRecord } from "../../shared/core/regions.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
+import { ANY_REQUEST, withCalledMethod } from "../../telemetry/core/called-methods.ts";
 import {
   type CallerTraffic,
   EMPTY_INBOUND,
@@ -62,6 +63,7 @@ interface CallerRow extends CallerTraffic {
   allowed: number;
   refused: number;
   audited: number;
+  grpcPaths: readonly string[];
   /** The cached access rules that match this caller; `undefined` after the rules change. */
   rules: readonly AccessRule[] | undefined;
   /** Whether the service's namespace admits this caller; `undefined` after the rules change. */
@@ -78,6 +80,7 @@ export class AccessGate {
   #spec: AccessSpec | undefined;
   /** The callers that the service's namespace admits; `undefined` if the namespace is not isolated. */
   #boundary: readonly AccessRule[] | undefined;
+  #isDefault = false;
   #export: RegionRecords["Export"] | undefined;
   #json: string | undefined;
   /** Keyed by identity, or by address for anonymous callers. */
@@ -109,8 +112,8 @@ export class AccessGate {
     if (set.isEmpty) return;
     this.backendTls = upstream.transport.backend;
     this.#export = readRegionRecord(resources, "Export");
-    const { ofService, ofNamespace } = deliveredAccess(resources);
-    const json = ofService + ofNamespace;
+    const { ofService, ofNamespace, isDefault } = deliveredAccess(resources);
+    const json = ofService + ofNamespace + isDefault;
     if (json === this.#json) return;
     this.#json = json;
     const [spec, boundary] = [readAccessSpec(ofService), readAccessSpec(ofNamespace)];
@@ -120,6 +123,7 @@ export class AccessGate {
       return;
     }
     this.#spec = spec;
+    this.#isDefault = isDefault;
     this.#boundary = boundary.allow;
     for (const row of this.#rows.values()) {
       row.rules = undefined;
@@ -163,6 +167,7 @@ export class AccessGate {
       this.#warn(fields, "a caller would be refused without audit mode");
     }
     row.allowed += 1;
+    noteCall(row, exchange);
     const admitted = {
       exchange,
       target: typeof target === "string" ? target : exchange.path,
@@ -188,7 +193,10 @@ export class AccessGate {
     const nowMs = this.#deps.clock.nowMs();
     for (const admitted of [...this.#open]) {
       const { exchange } = admitted;
-      const verdict = this.#judge(exchange, this.#rowOf(exchange));
+      const row = this.#rowOf(exchange);
+      // A restarted replica learns the method of a long stream only from here.
+      noteCall(row, exchange);
+      const verdict = this.#judge(exchange, row);
       if (typeof verdict === "string" || verdict.isAudit) {
         admitted.refusedAtMs = undefined;
         continue;
@@ -232,11 +240,19 @@ export class AccessGate {
     row.rules ??= rulesForCaller(allow, row.id, this.service);
     const target = matchAccessRules(row.rules, exchange.method, exchange.path);
     if (target !== undefined) return target;
-    return { refusal: whyRulesRefuse(this.#described(exchange), allow, row.rules), isAudit };
+    const rules = this.#isDefault ? undefined : allow;
+    return { refusal: whyRulesRefuse(this.#described(exchange), rules, row.rules), isAudit };
   }
 
-  #described({ caller, clientAddress: address, method, path: target }: Exchange): RefusedRequest {
-    return { service: this.service, id: caller?.id ?? "", address, method, target };
+  #described({
+    caller,
+    clientAddress: address,
+    method,
+    path: target,
+    traffic,
+  }: Exchange): RefusedRequest {
+    const id = caller?.id ?? "";
+    return { service: this.service, id, address, method, target, isGrpc: traffic === "grpc" };
   }
 
   #rowOf({ caller, clientAddress }: Exchange): CallerRow {
@@ -250,6 +266,7 @@ export class AccessGate {
       allowed: 0,
       refused: 0,
       audited: 0,
+      grpcPaths: [],
       rules: undefined,
       mayEnter: undefined,
     };
@@ -264,4 +281,9 @@ export class AccessGate {
     this.#warnedAtMs = nowMs;
     this.#deps.log.warn(fields, message);
   }
+}
+
+function noteCall(row: CallerRow, { traffic, path }: Exchange): void {
+  const isListed = traffic === "grpc" && row.id !== "";
+  row.grpcPaths = withCalledMethod(row.grpcPaths, isListed ? path : ANY_REQUEST);
 }

@@ -283,7 +283,7 @@ export class Selection<Request extends OutboundRequest> {
     const [any] = this.service.loads;
     const { traffic, method } = this.request;
     const refusal = any && !this.context.connectsItself && whyWrongProtocol(any.endpoint, traffic);
-    return refusal ? { refusal } : access.admit(method, this.sentPath);
+    return refusal ? { refusal } : access.admit(method, this.sentPath, traffic === "grpc");
   }
 
   /** After the result `fail`, the reason if the request may not go to its external service. */

@@ -115,12 +115,14 @@ const grpcName = textField.regex(/^[A-Za-z_][\w.]*$/, {
   error: "must be a name like shop.v1.Orders",
 });
 
+export const grpcField = z.strictObject({ service: grpcName, method: grpcName.optional() });
+
 const locationShape = { host: hostPattern, path: exactlyOne({ exact: path, prefix, regex }) };
 
 const match = z
   .strictObject({
     ...locationShape,
-    grpc: z.strictObject({ service: grpcName, method: grpcName.optional() }),
+    grpc: grpcField,
     method: textField.regex(/^[A-Z][A-Z-]*$/, { error: "must be a method in capitals, like GET" }),
     headers: recordWithCheckedKeys(valueMatch, headerNameProblem),
     query: recordWithCheckedKeys(valueMatch, (name) =>

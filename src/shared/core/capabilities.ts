@@ -26,6 +26,8 @@ export const REPLICA_FEATURES = {
   status: "showing the status of every agent at every replica",
   mirrors: "drains that wait for a stopped mirror",
   "namespace-access": "the isolation of a namespace by a NamespaceAccess",
+  "mesh-access": "a MeshAccess",
+  "access-grpc": "an Access rule with `grpc`",
   regions: "a Region, and a Policy with `minInstances`",
   "xds-namespaces": "the namespace in a gRPC client's xDS bootstrap file",
   "external-services": "an ExternalService",

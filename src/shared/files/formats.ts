@@ -21,9 +21,10 @@ export const JOURNAL_FILE: FileFormat = { magic: "weir-journal", version: 1 };
 /**
  * Resources and their latest revisions, as JSON. Version 1 has only `balancing` policies. Version 3 adds rules with
  * mandatory filters, version 4 adds the fields of the `route-guards` capability, and version 5 adds NamespaceAccess.
- * Versions 6 and 7 mark a guarded Route that has a fallback or `bufferBody`.
+ * Versions 6 and 7 mark a guarded Route that has a fallback or `bufferBody`. Version 8 adds MeshAccess, and `grpc` in
+ * an Access.
  */
-export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 7 };
+export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 8 };
 export const ALARMS_FILE: FileFormat = { magic: "weir-alarms", version: 1 };
 export const CONSUL_FILE: FileFormat = { magic: "weir-consul", version: 1 };
 /** The CA's state as JSON, signed by the root. The root's key is stored only in encrypted form. */

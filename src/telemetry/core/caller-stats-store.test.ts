@@ -30,6 +30,23 @@ test("a rejected request is counted for its caller, but does not update the time
   ]);
 });
 
+const [GET, PUT] = [{ allowed: 1, grpcPaths: ["/a.B/Get"] }, { grpcPaths: ["/a.B/Put"] }];
+const MANY = Array.from({ length: 64 }, (_, i) => `/a.B/M${i}`);
+
+test.each<[string, object, string[]]>([
+  ["an open stream", PUT, ["/a.B/Get", "/a.B/Put"]],
+  ["only refusals", { refused: 1 }, ["/a.B/Get"]],
+  ["other traffic", { allowed: 1, grpcPaths: ["*"] }, ["*"]],
+  ["requests that an older agent does not name", { allowed: 1, grpcPaths: [] }, ["*"]],
+  ["a malformed method", { allowed: 1, grpcPaths: ["/a.B/*"] }, ["*"]],
+  ["too many methods", { allowed: 64, grpcPaths: MANY }, ["*"]],
+])("a caller's list of gRPC methods stays complete after %s", (_, more, grpcPaths) => {
+  const statsStore = new CallerStatsStore();
+  for (const counts of [GET, more, GET])
+    statsStore.record(report({ callers: [caller({ id: "web", ...counts })] }), 1);
+  expect(statsStore.callersOf(KEY)).toMatchObject([{ grpcPaths }]);
+});
+
 test("a flood of anonymous callers evicts no identified caller", () => {
   const statsStore = new CallerStatsStore();
   const flood = Array.from({ length: 1_500 }, (_, i) => caller({ address: `a${i}`, refused: 1 }));

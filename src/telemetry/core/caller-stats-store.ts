@@ -1,5 +1,6 @@
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { BoundedTable, type OnRowDropped, type RowDropsOf } from "./bounded-table.ts";
+import { ANY_REQUEST, withCalledMethod } from "./called-methods.ts";
 import { type CallerTraffic, type InboundTraffic, MAX_TRACKED_CALLERS } from "./traffic-report.ts";
 
 /** How long an idle caller is remembered: long enough to include a weekly job. */
@@ -76,10 +77,18 @@ export function addCallerCounts(sum: CallerSum, more: CallerTraffic): void {
   sum.allowed += more.allowed;
   sum.refused += more.refused;
   sum.audited += more.audited;
+  const unnamed = wasAllowed(more) ? [ANY_REQUEST] : [];
+  const paths = more.grpcPaths?.length ? more.grpcPaths : unnamed;
+  sum.grpcPaths = paths.reduce(withCalledMethod, sum.grpcPaths ?? []);
+}
+
+/** A row without counts stands for open connections. */
+function wasAllowed({ allowed, refused }: CallerTraffic): boolean {
+  return allowed > 0 || refused === 0;
 }
 
 function recordCaller(entry: Entry, caller: CallerTraffic, nowMs: number): void {
-  const { id, address, allowed, refused } = caller;
+  const { id, address } = caller;
   const newRow = (): SeenCaller => ({
     ...newCallerSum(caller),
     seenAtMs: nowMs,
@@ -89,7 +98,7 @@ function recordCaller(entry: Entry, caller: CallerTraffic, nowMs: number): void 
   if (row === undefined) return;
   addCallerCounts(row, caller);
   row.seenAtMs = nowMs;
-  if (allowed > 0 || refused === 0) row.allowedAtMs = nowMs;
+  if (wasAllowed(caller)) row.allowedAtMs = nowMs;
 }
 
 function newEntry(onDropped?: OnRowDropped): Entry {

@@ -37,6 +37,8 @@ export interface CallerTraffic {
   readonly refused: number;
   /** The allowed requests that would have been rejected without audit mode. */
   readonly audited: number;
+  /** The result of `withCalledMethod` for the allowed and open requests. Absent or empty if the agent does not tell. */
+  readonly grpcPaths?: readonly string[] | undefined;
 }
 
 /** The completed attempts for one routing rule and one of its backends. */

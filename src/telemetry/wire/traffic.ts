@@ -68,6 +68,7 @@ function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
       allowed: uint32(row.allowed),
       refused: uint32(row.refused),
       audited: uint32(row.audited),
+      grpcPaths: [...(row.grpcPaths ?? [])],
     })),
     openPorts: [...fields.openPorts],
     endpoints: traffic.endpoints.map(endpointToWire),
@@ -202,7 +203,9 @@ export const trafficCodec: TrafficCodec = {
     let services: ServiceTraffic[] = [];
     let endpointCount = 0;
     for (const sum of sums) {
-      const otherRows = sum.isServed ? sum.callers : sum.routes;
+      const otherRows = sum.isServed
+        ? sum.callers.flatMap(({ id, grpcPaths = [] }) => (grpcPaths.length > 1 ? grpcPaths : id))
+        : sum.routes;
       const connectionRows = sum.endpoints.filter(({ connections }) => connections);
       const size =
         sum.endpoints.length + connectionRows.length + otherRows.length + 2 * sum.requests.length;

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
+import { parse } from "yaml";
 import { freePort } from "../../support/harness/free-port.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import {
@@ -50,6 +51,53 @@ test("Access rules allow requests by caller, method and normalised path", async 
   expect((await carts.ask({ path: "/public/a" })).body).toContain(
     `${spiffeIdOf("carts")} may not send GET /public/a to default/orders: no rule of Access default/orders names it. Add "- callers: [carts]"`,
   );
+});
+
+/** Returns the rule that a refusal advises. */
+const advisedRule = (refusal: string): object => parse(/Add "- (.*)" to /.exec(refusal)?.[1] ?? "");
+
+test("the advice for a refused request opens only its method and path, and only for its caller", async () => {
+  const { mesh, web, carts } = await twoCallers((await aServer(echoRequestAsJson)).port);
+  const reading = { callers: ["web", "carts"], methods: ["GET"], paths: ["/a", "/b"] };
+  await mesh.apply("Access", { allow: [reading] });
+  const advised = advisedRule((await web.ask({ method: "DELETE", path: "/x/../a?q" })).body);
+  await mesh.apply("Access", { allow: [reading, advised] });
+  const deleted = [
+    web.ask({ method: "DELETE", path: "/a" }),
+    web.ask({ method: "DELETE", path: "/b" }),
+    carts.ask({ method: "DELETE", path: "/a" }),
+  ];
+  expect((await Promise.all(deleted)).map(({ status }) => status)).toEqual([200, 403, 403]);
+  for (const path of ["/*", "/a','/b", "/a/..%2fb"])
+    expect((await web.ask({ path })).body, path).toContain("No rule can name exactly this request");
+});
+
+test("a rule allows gRPC methods by name, and the advice for a refused call opens only its method", async () => {
+  const [server] = await startGrpcEchoServers("a");
+  const { mesh, web } = await twoCallers(server.port);
+  const client = new EchoClient(web.address, { "grpc.default_authority": "orders.weir" });
+  const streamed = () =>
+    client
+      .bidi()
+      .end("1")
+      .toArray()
+      .catch(({ code }) => code);
+  await mesh.apply("Access", { allow: [] });
+  const advised = advisedRule(await client.say());
+  expect(advised).toEqual({
+    callers: ["web"],
+    grpc: { service: "weir.test.Echo", method: "Unary" },
+  });
+  await mesh.apply("Access", { allow: [advised] });
+  expect([await client.say(), await streamed()]).toEqual([expect.stringMatching(/^a/), 7]);
+  await mesh.apply("Access", {
+    allow: [{ callers: ["web"], grpc: [{ service: "weir.test.Echo" }] }],
+  });
+  expect(await streamed()).toEqual(["a 1"]);
+  await mesh.apply("Access", {
+    allow: [{ callers: ["web"], grpc: [{ service: "weir.test.Ech" }] }],
+  });
+  expect(await client.say()).toMatch(/^7: /);
 });
 
 test("audit mode lets a denied caller through, but strict mode still rejects a caller without an identity", async () => {

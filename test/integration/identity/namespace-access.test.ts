@@ -39,6 +39,52 @@ test("an isolated namespace protects a later service, whatever its Access allows
   await waitUntil(async () => expect(await statuses()).toEqual([403, 200]));
 });
 
+const MESH = { kind: "MeshAccess", namespace: "default", name: "mesh" };
+
+test("a MeshAccess denies the callers of every later service without an allow list, until it is deleted", async () => {
+  const mesh = await aMeshWithIdentities();
+  await mesh.apply(MESH.kind, { default: "deny" }, MESH);
+  const { port } = await aServer((_, response) => response.end("ok"));
+  await mesh.beside(await ca.identity("orders"), port);
+  const [web, staged] = [
+    await mesh.agent(await ca.identity("web")),
+    await mesh.agent(await ca.identity("staging/web")),
+  ];
+  await Promise.all([web.sees(), staged.sees()]);
+  const statuses = async () => [(await web.ask()).status, (await staged.ask()).status];
+  expect((await web.ask()).body).toContain(
+    'the MeshAccess resource denies every call. Add "- callers: [web]" to the list allow of Access default/orders',
+  );
+  await mesh.apply("Access", { mode: "permissive" });
+  expect(await statuses()).toEqual([403, 403]);
+  await mesh.apply("Access", { allow: [{ callers: ["staging/web"] }] });
+  expect(await statuses()).toEqual([403, 200]);
+  await mesh.apply("Access", {});
+  await mesh.apply(MESH.kind, { default: "audit" }, MESH);
+  expect(await statuses()).toEqual([200, 200]);
+  await mesh.apply(name.kind, {}, name);
+  expect(await statuses()).toEqual([200, 403]);
+  await mesh.apply(MESH.kind, { default: "deny" }, MESH);
+  expect(await statuses()).toEqual([403, 403]);
+  const api = connectApi(mesh.address);
+  onTestFinished(() => api.close());
+  await api.resources.deleteResource({ name: MESH, etag: "", validateOnly: false, requestId: "" });
+  await waitUntil(async () => expect(await statuses()).toEqual([200, 403]));
+});
+
+test("a misnamed MeshAccess is rejected, and the services that one leaves open are named", async () => {
+  const mesh = await aRoutedMesh();
+  await mesh.instance("v1-a");
+  await expect(mesh.route({ default: "deny" }, "main", MESH.kind)).rejects.toThrow("name: mesh");
+  await mesh.route({ audit: true }, "orders", "Access");
+  await mesh.route({ default: "deny" }, MESH.name, MESH.kind);
+  const { resource = expect.unreachable() } = await mesh.api.resources.getResource({ name: MESH });
+  expect(await ineffectiveProtectionWarnings(mesh.api, [resource])).toEqual([
+    expect.stringContaining("is not enforced for default/orders"),
+    expect.stringContaining("does not close default/orders"),
+  ]);
+});
+
 test("a misnamed NamespaceAccess is rejected, and one in an unsecured mesh is reported as not enforced", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1-a");

@@ -7,6 +7,8 @@ import { testAuthority } from "../../support/identity/test-identity.ts";
 import { aMeshWithIdentities, spiffeIdOf } from "../../support/mesh/joined-mesh.ts";
 import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 
 const ca = await testAuthority();
@@ -50,6 +52,35 @@ test("the access rules suggested from observed traffic allow every caller that h
   expect((await terminal.run("access callers orders")).out).toMatch(
     /ns\/shop\/svc\/carts +1 +0 +1 /,
   );
+}, 60_000);
+
+test("a mesh gets from audit mode to a default of deny with the suggested gRPC methods", async () => {
+  const mesh = await aMeshWithIdentities();
+  const [server] = await startGrpcEchoServers("a");
+  await mesh.beside(await ca.identity("orders"), server.port);
+  const web = await mesh.agent(await ca.identity("web"));
+  await web.sees();
+  const client = new EchoClient(web.address, { "grpc.default_authority": "orders.weir" });
+  const terminal = aTerminal();
+  terminal.address = mesh.address;
+  const apply = async (text: string): Promise<void> => {
+    terminal.write("access.yaml", text);
+    expect(await terminal.run("apply -f access.yaml --wait")).toMatchObject({ exit: 0 });
+  };
+  await apply("{ kind: MeshAccess, name: mesh, spec: { default: audit } }");
+  expect(await client.say()).toMatch(/^a/);
+  const { callers } = mesh.plane.traffic.store;
+  await waitUntil(() =>
+    expect(callers.callersOf("default/orders" as ServiceKey)).toMatchObject([{ audited: 1 }]),
+  );
+  expect((await terminal.run("access suggest")).out).toContain("audit: true");
+  await apply("{ kind: MeshAccess, name: mesh, spec: { default: deny } }");
+  expect(await client.say()).toMatch(/^7: /);
+  const { out } = await terminal.run("access suggest");
+  expect(out).toContain('- { service: "weir.test.Echo", method: "Unary" }');
+  await apply(out);
+  expect(await client.say()).toMatch(/^a/);
+  await expect(client.bidi().end("1").toArray()).rejects.toMatchObject({ code: 7 });
 }, 60_000);
 
 test("traffic between two services is reported as encrypted only if all endpoints use TLS", async () => {

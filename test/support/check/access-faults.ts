@@ -11,6 +11,7 @@ export function orders(of: Partial<ServiceCallers>): FactsChange {
     hasRules: false,
     isAudit: false,
     isIsolated: false,
+    isClosedByDefault: false,
     isStrict: false,
     unguardedInstances: [],
     unconfirmedCount: 0,
@@ -54,6 +55,18 @@ export const ACCESS_FAULT_CASES: readonly CheckFaultCase[] = [
       },
     }),
     says: /ignore the resource: two/,
+    mends: /upgrade/,
+  },
+  {
+    id: "mesh-access-ignored",
+    change: (well) => ({
+      ...orders({ isClosedByDefault: true })(well),
+      cluster: {
+        ...(well.cluster ?? aClusterSummary()),
+        waiting: [{ capability: "mesh-access", replicaIds: ["two"], message: "" }],
+      },
+    }),
+    says: /ignores the resource/,
     mends: /upgrade/,
   },
   {

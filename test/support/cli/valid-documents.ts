@@ -103,7 +103,14 @@ const SPECS: Readonly<Record<string, object>> = {
     rates: [{ name: "all", perSecond: 10, matches, at: "callers" }],
     concurrency: { max: 5, wait: "1s" },
   },
-  Access: { audit: true, allow: [{ callers: ["web"], methods: ["GET"], paths: ["/a"] }] },
+  Access: {
+    audit: true,
+    allow: [
+      { callers: ["web"], methods: ["GET"], paths: ["/a"] },
+      { callers: ["web"], grpc: [{ service: "shop.Orders", method: "Get" }] },
+    ],
+  },
+  MeshAccess: { default: "deny" },
   NamespaceAccess: {
     exceptions: [{ callers: ["staging/*"], anonymous: true, services: ["orders"] }],
   },

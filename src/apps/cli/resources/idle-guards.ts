@@ -1,7 +1,9 @@
+import type { ServiceCallers } from "../../../api/callers.ts";
 import type { ControlPlaneApi, InstanceListing } from "../../../api/control-plane-api.ts";
 import { abbreviateList } from "../../../diagnosis/rule.ts";
 import type { Resource } from "../../../gen/weir/v1/resource.ts";
 import { ineffectivePatternWarnings } from "../../../identity/core/ineffective-patterns.ts";
+import { MESH_ACCESS_KIND } from "../../../identity/core/mesh-access.ts";
 import {
   NAMESPACE_ACCESS_KIND,
   type NamespaceAccessSpec,
@@ -18,14 +20,17 @@ import { isExternalAfter } from "./external-warnings.ts";
 /** The resource kinds that protect a service. They need warnings, because an ineffective one causes no error. */
 const GUARDS: readonly string[] = ["Access", BACKEND_TLS_KIND, LIMITS_KIND];
 
-/** Returns warnings about Access, NamespaceAccess, BackendTls and Limits resources that are partly or wholly ineffective. */
+/** Returns warnings about access rules, BackendTls and Limits resources that are partly or wholly ineffective. */
 export async function ineffectiveProtectionWarnings(
   api: ControlPlaneApi,
   resources: readonly Resource[],
 ): Promise<string[]> {
   const warnings: string[] = [];
   for (const { name, spec } of resources) {
-    warnings.push(...(await idleInNamespace(api, name, spec)));
+    warnings.push(
+      ...(await idleInMesh(api, name, spec)),
+      ...(await idleInNamespace(api, name, spec)),
+    );
     if (name === undefined || spec === "" || !GUARDS.includes(name.kind)) continue;
     const { kind, namespace, name: service } = name;
     const subject = `${kind} ${namespace}/${service}`;
@@ -108,7 +113,33 @@ async function idleInNamespace(
   if (services.length === 0 && !(await fetchExternalServices(api, namespace))?.length)
     return [`${subject} has no effect yet: that namespace has no services`];
   const idle = await idleInAccess(api, "Access", JSON.stringify({ allow: exceptions }));
-  const warnings = idle.map((why) => `${subject}: ${why}`);
+  return [...idle.map((why) => `${subject}: ${why}`), ...unenforcedAt(subject, services)];
+}
+
+async function idleInMesh(
+  api: ControlPlaneApi,
+  name: Resource["name"],
+  spec: string,
+): Promise<string[]> {
+  if (name?.kind !== MESH_ACCESS_KIND || spec === "") return [];
+  const subject = `${MESH_ACCESS_KIND} ${name.namespace}/${name.name}`;
+  const listed = await api.admin
+    .listCallers({ namespace: "", service: "" })
+    .then(({ services }) => services, ignoreLookupError);
+  if (listed === undefined)
+    return [`${subject} may not be enforced: the services cannot be listed`];
+  const services = listed.map((one) => ({ ...one, service: `${one.namespace}/${one.service}` }));
+  const warnings = unenforcedAt(subject, services);
+  const audited = services.flatMap((one) => (one.isAudit ? one.service : []));
+  if (JSON.parse(spec).default === "deny" && audited.length > 0)
+    warnings.push(
+      `${subject} does not close ${abbreviateList(audited)}: an Access with audit: true admits every caller`,
+    );
+  return warnings;
+}
+
+function unenforcedAt(subject: string, services: readonly ServiceCallers[]): string[] {
+  const warnings: string[] = [];
   const unguarded = services.flatMap(({ service, unguardedCount }) =>
     unguardedCount > 0 ? service : [],
   );

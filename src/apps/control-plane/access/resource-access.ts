@@ -84,9 +84,10 @@ export function guardResources(
       }),
     async wait(caller, name, revision, { deadlineMs, signal }) {
       const key = allowed(caller, name);
-      // An older replica would confirm a namespace's resource without passing it on to its agents.
-      const { scope, capability } = resources.kindOf(name.kind);
-      const isInherited = scope === "namespace" && resources.store.history.get(key) !== undefined;
+      // An older replica would confirm an inherited resource without passing it on to its agents.
+      const { applyToService, capability } = resources.kindOf(name.kind);
+      const isInherited =
+        applyToService !== undefined && resources.store.history.get(key) !== undefined;
       resources.needAllReplicas(isInherited ? capability : undefined);
       const service = serviceKey(name.namespace, name.name);
       return waits.until({ service, resource: { key, revision } }, deadlineMs, signal);

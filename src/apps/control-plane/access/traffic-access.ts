@@ -99,7 +99,9 @@ export class TrafficAccess implements TrafficService {
     if (service === "" && nextPageToken === "")
       keys.push(...this.#unregistered(namespace).filter((key) => this.#guard.isExternal(key)));
     return {
-      items: keys.map((key) => reportServiceCallers(key, this.#discovery, this.#traffic, mode)),
+      items: keys.map((key) =>
+        reportServiceCallers(key, this.#discovery, this.#traffic, mode, service !== ""),
+      ),
       nextPageToken,
       observedMs: clock.nowMs() - startedAtMs,
     };

@@ -1,7 +1,12 @@
 import type { PendingAgent } from "../../../discovery/core/drain-state/blocker.ts";
 import type { AttachedResources, Discovery } from "../../../discovery/discovery.ts";
 import { BoundedMap } from "../../../shared/core/bounded-map.ts";
-import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import {
+  DEFAULT_NAMESPACE,
+  type ServiceKey,
+  serviceKey,
+  splitServiceKey,
+} from "../../../shared/core/names.ts";
 import {
   type DeliveredResource,
   type ResourceKey,
@@ -112,7 +117,7 @@ export class ResourceDelivery {
     if (kind === undefined) return;
     this.#notify(key, kind, this.#listeners.get(kind.name) ?? []);
     if (kind.isForAgents) this.#attach(serviceOfResource(key));
-    if (kind.scope === "namespace")
+    if (kind.applyToService !== undefined)
       for (const service of this.servicesOf(key)) this.#discovery.refreshRecord(service);
     this.#discovery.commit();
     this.#discovery.source.resourcesChanged(serviceOfResource(key));
@@ -155,10 +160,13 @@ export class ResourceDelivery {
   ): AttachedResources | undefined {
     const { history, shared } = this.#store;
     let all = own;
-    for (const { name: kind, applyToService } of this.#kinds) {
+    for (const { name: kind, onlyName, applyToService } of this.#kinds) {
       if (applyToService === undefined) continue;
       const { namespace } = splitServiceKey(service);
-      const key = resourceKey(kind, serviceKey(namespace, namespace));
+      const owner = onlyName
+        ? serviceKey(DEFAULT_NAMESPACE, onlyName)
+        : serviceKey(namespace, namespace);
+      const key = resourceKey(kind, owner);
       const newest = history.newest(key);
       if (newest === undefined) continue;
       const { spec, revision = 0 } = history.get(key) ?? {};
@@ -200,8 +208,8 @@ function agentCapability(
   spec: string | undefined,
 ): string | undefined {
   if (kind?.agentCapabilityOf) return kind.agentCapabilityOf(spec ?? "{}");
-  // Agents receive a namespace's resource in the form of kinds that they already know.
-  if (!kind?.isForAgents) return kind?.scope === "namespace" ? "resources" : undefined;
+  // Agents receive an inherited resource in the form of kinds that they already know.
+  if (!kind?.isForAgents) return kind?.applyToService ? "resources" : undefined;
   const capability = spec === undefined ? spec : (kind.capabilityOf?.(spec) ?? kind.capability);
   return capability ?? "resources";
 }

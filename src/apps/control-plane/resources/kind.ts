@@ -19,6 +19,8 @@ export interface ResourceKind<Spec = unknown> {
    * `namespace`: a resource is named after its namespace, and a change requires the right for the whole namespace.
    */
   readonly scope?: "service" | "namespace" | "mesh" | "internal";
+  /** For the scope `mesh`: the name of the kind's only resource, which is in the default namespace. */
+  readonly onlyName?: string;
   /** Whether a change requires the `identity` permission instead of `policy`. Only for the scope `mesh`. */
   readonly needsIdentityPermission?: boolean;
   /** Whether a change can alter the record of any service, so that `--wait` must wait for all agents. */
@@ -44,7 +46,7 @@ export interface ResourceKind<Spec = unknown> {
   agentCapabilityOf?(spec: string): string | undefined;
   /** Returns the specs that agents receive, by kind. Default: the spec itself. @param spec JSON of any release */
   deliveredAs?(spec: string): Readonly<Record<string, string>> | undefined;
-  /** For the scope `namespace`: returns the resources that agents receive for one service of the namespace. */
+  /** For the scope `namespace`, or with `onlyName`: returns the resources that agents receive for one covered service. */
   applyToService?(
     stored: DeliveredResource,
     service: ServiceKey,

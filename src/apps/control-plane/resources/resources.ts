@@ -1,7 +1,7 @@
 import type { PolicyChangeRequest } from "../../../api/policy-service.ts";
 import type { ReplicaCapability } from "../../../shared/core/capabilities.ts";
 import { type FieldViolation, MeshError } from "../../../shared/core/mesh-error.ts";
-import type { ServiceKey } from "../../../shared/core/names.ts";
+import { DEFAULT_NAMESPACE, type ServiceKey } from "../../../shared/core/names.ts";
 import {
   keyOfName,
   MAX_RESOURCES,
@@ -369,6 +369,9 @@ function whyInvalidName(kind: ResourceKind, resource: SubmittedResource): string
   // Without this rule, a file that omits `namespace` would silently apply to the default namespace.
   if (kind.scope === "namespace" && resource.name !== resource.namespace)
     return `a ${kind.name} is named after its namespace, which is ${resource.namespace} here; set name and namespace to the same value`;
+  const { onlyName } = kind;
+  if (onlyName && (resource.name !== onlyName || resource.namespace !== DEFAULT_NAMESPACE))
+    return `the only ${kind.name} applies to all namespaces; write name: ${onlyName} and namespace: ${DEFAULT_NAMESPACE}`;
   return kind.whyInvalidName?.(resource);
 }
 

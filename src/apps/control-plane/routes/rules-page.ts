@@ -17,7 +17,7 @@ export function rulesPage(
   mayListNamespace: boolean,
 ): RulesPage {
   const route = compiledRulesOf(view).rules;
-  const { ofService, ofNamespace } = deliveredAccess(view.resources);
+  const { ofService, ofNamespace, isDefault } = deliveredAccess(view.resources);
   const rules = route?.rules ?? [];
   const hasCatchAll = rules.some(({ spec }) => spec.matches === undefined);
   return {
@@ -31,6 +31,7 @@ export function rulesPage(
     limits: JSON.parse(view.resources?.find(({ kind }) => kind === LIMITS_KIND)?.spec ?? "{}"),
     access: {
       ...(readAccessSpec(ofService) ?? { isUnreadable: true }),
+      ...(isDefault && { isDefault }),
       namespaceAllow: mayListNamespace ? readAccessSpec(ofNamespace)?.allow : undefined,
       unguardedCount: endpoints.filter((one) => !speaksMeshTls(one)).length,
     },

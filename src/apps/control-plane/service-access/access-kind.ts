@@ -4,6 +4,8 @@ import {
   type AccessSpec,
   isCallerPattern,
 } from "../../../identity/core/access-rules.ts";
+import { grpcPathPattern, hasGrpcRules } from "../../../identity/core/grpc-methods.ts";
+import { grpcField } from "../../../routing/schema/route-schema.ts";
 import { normalizePath } from "../../../shared/core/normal-path.ts";
 import { SECURITY_MODES } from "../../../shared/core/trust.ts";
 import type { ResourceKind } from "../resources/kind.ts";
@@ -50,14 +52,23 @@ const rule = z
           "If true, the rule also matches unauthenticated callers, unless the security mode is strict.",
       })
       .optional(),
-    methods: listOf(
-      method,
-      "The HTTP methods that the rule allows. gRPC calls use POST. Default: all methods.",
-    ),
+    methods: listOf(method, "The HTTP methods that the rule allows. Default: all methods."),
     paths: listOf(
       path,
       "The paths that the rule allows, each an exact path or a prefix that ends in `*`. Default: all paths.",
     ),
+    grpc: z
+      .union([grpcField, listOf(grpcField, "Several gRPC methods.").unwrap()], {
+        error: "must be { service: NAME, method: NAME }, or a list of them",
+      })
+      .meta({
+        description:
+          "The gRPC methods that the rule allows, instead of `methods` and `paths`. An entry without `method` allows every method of its `service`.",
+      })
+      .optional(),
+  })
+  .refine(({ grpc, methods, paths }) => grpc === undefined || (methods ?? paths) === undefined, {
+    error: "has grpc beside methods or paths: write one rule for each",
   })
   .refine(({ callers, anonymous }) => callers !== undefined || anonymous === true, {
     error: 'names no caller: add callers: [NAME], callers: ["*"] or anonymous: true',
@@ -85,9 +96,27 @@ const schema = z.strictObject({
     .optional(),
 });
 
-export const ACCESS: ResourceKind<AccessSpec> = {
+type StoredAccess = z.infer<typeof schema>;
+
+/** Spells the gRPC methods as paths, which agents and regions of every release enforce. */
+function deliveredForm({ allow, ...rest }: StoredAccess): AccessSpec {
+  return {
+    ...rest,
+    allow: allow?.map(({ grpc, ...rule }) =>
+      grpc ? { ...rule, methods: ["POST"], paths: [grpc].flat().map(grpcPathPattern) } : rule,
+    ),
+  };
+}
+
+export const ACCESS: ResourceKind<StoredAccess> = {
   name: ACCESS_KIND,
   description: "Access rules that define which callers may send requests to a service.",
   schema,
   isForAgents: true,
+  capabilityOf: (json) => (hasGrpcRules(json) ? "access-grpc" : undefined),
+  agentCapabilityOf: () => "resources",
+  deliveredAs(json) {
+    const { data } = hasGrpcRules(json) ? schema.safeParse(JSON.parse(json)) : {};
+    return data && { [ACCESS_KIND]: JSON.stringify(deliveredForm(data)) };
+  },
 };

@@ -6,6 +6,7 @@ import type { DeliveredResource } from "../../../shared/core/resource.ts";
 
 interface TransportRules {
   readonly access: ReturnType<typeof readAccessSpec>;
+  readonly isClosedByDefault: boolean;
   readonly isIsolated: boolean;
   readonly isStrict: boolean;
   /** Selects the endpoints that agents may call; `undefined` if they may call all. */
@@ -24,11 +25,13 @@ export function transportRulesOf(
 ): TransportRules {
   const specOf = (wanted: string): string | undefined =>
     resources?.find(({ kind }) => kind === wanted)?.spec;
-  const access = readAccessSpec(deliveredAccess(resources).ofService);
+  const { ofService, isDefault } = deliveredAccess(resources);
+  const access = readAccessSpec(ofService);
   const isBackend = specOf(BACKEND_TLS_KIND) !== undefined;
   const isStrict = meshMode !== undefined && (access?.mode ?? meshMode) === "strict";
   return {
     access,
+    isClosedByDefault: isDefault,
     isIsolated: specOf(NAMESPACE_ACCESS_KIND) !== undefined,
     isStrict,
     isAllowed: isStrict && !isBackend ? isProtected : undefined,

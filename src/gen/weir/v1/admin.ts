@@ -945,7 +945,14 @@ export interface SeenCaller {
     | Duration
     | undefined;
   /** The time since the caller's last allowed request or connection. The field is unset if the caller was never allowed. */
-  sinceAllowed: Duration | undefined;
+  sinceAllowed:
+    | Duration
+    | undefined;
+  /**
+   * The paths of the gRPC methods that the caller was allowed to call, such as `/shop.Orders/Get`. The list is filled
+   * only if the request names a service, and the caller is known to have sent nothing else.
+   */
+  grpcPaths: string[];
 }
 
 /** The callers of one service, and the ways in which the service's access rules can be bypassed. */
@@ -959,7 +966,7 @@ export interface ServiceCallers {
    * override, the field is empty.
    */
   mode: string;
-  /** Whether the service's Access resource has an `allow` list. */
+  /** Whether the service has an `allow` list, from its Access resource or from the MeshAccess resource. */
   hasRules: boolean;
   /** The callers seen in the last eight days. */
   callers: SeenCaller[];
@@ -992,6 +999,8 @@ export interface ServiceCallers {
   unconfirmedCount: number;
   /** The IDs of up to ten instances counted in `unconfirmed_count`. */
   unconfirmedInstances: string[];
+  /** Whether the service has no `allow` list of its own, so that the MeshAccess resource denies or audits every call. */
+  isClosedByDefault: boolean;
 }
 
 /** The response of AdminService.ListCallers. */
@@ -5002,7 +5011,16 @@ export const ListCallersRequest: MessageFns<ListCallersRequest> = {
 };
 
 function createBaseSeenCaller(): SeenCaller {
-  return { id: "", address: "", allowed: 0n, refused: 0n, audited: 0n, sinceSeen: undefined, sinceAllowed: undefined };
+  return {
+    id: "",
+    address: "",
+    allowed: 0n,
+    refused: 0n,
+    audited: 0n,
+    sinceSeen: undefined,
+    sinceAllowed: undefined,
+    grpcPaths: [],
+  };
 }
 
 export const SeenCaller: MessageFns<SeenCaller> = {
@@ -5036,6 +5054,9 @@ export const SeenCaller: MessageFns<SeenCaller> = {
     }
     if (message.sinceAllowed !== undefined) {
       Duration.encode(message.sinceAllowed, writer.uint32(58).fork()).join();
+    }
+    for (const v of message.grpcPaths) {
+      writer.uint32(66).string(v!);
     }
     return writer;
   },
@@ -5109,6 +5130,14 @@ export const SeenCaller: MessageFns<SeenCaller> = {
             message.sinceAllowed = Duration.decode(reader, reader.uint32());
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.grpcPaths.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5139,6 +5168,7 @@ function createBaseServiceCallers(): ServiceCallers {
     unguardedInstances: [],
     unconfirmedCount: 0,
     unconfirmedInstances: [],
+    isClosedByDefault: false,
   };
 }
 
@@ -5188,6 +5218,9 @@ export const ServiceCallers: MessageFns<ServiceCallers> = {
     }
     for (const v of message.unconfirmedInstances) {
       writer.uint32(122).string(v!);
+    }
+    if (message.isClosedByDefault !== false) {
+      writer.uint32(128).bool(message.isClosedByDefault);
     }
     return writer;
   },
@@ -5323,6 +5356,14 @@ export const ServiceCallers: MessageFns<ServiceCallers> = {
             }
 
             message.unconfirmedInstances.push(reader.string());
+            continue;
+          }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.isClosedByDefault = reader.bool();
             continue;
           }
         }

@@ -220,6 +220,11 @@ export interface CallerTraffic {
   refused: number;
   /** The number of allowed requests that would have been denied without audit mode. */
   audited: number;
+  /**
+   * The paths of the allowed and open gRPC calls of a caller with an identity, such as `/shop.Orders/Get`, at most 64.
+   * The entry `*` stands for any other traffic, and so does an empty list if any traffic was allowed.
+   */
+  grpcPaths: string[];
 }
 
 function createBaseTrafficReport(): TrafficReport {
@@ -1083,7 +1088,7 @@ export const ConnectionTraffic_ClosedEntry: MessageFns<ConnectionTraffic_ClosedE
 };
 
 function createBaseCallerTraffic(): CallerTraffic {
-  return { id: "", address: "", allowed: 0, refused: 0, audited: 0 };
+  return { id: "", address: "", allowed: 0, refused: 0, audited: 0, grpcPaths: [] };
 }
 
 export const CallerTraffic: MessageFns<CallerTraffic> = {
@@ -1102,6 +1107,9 @@ export const CallerTraffic: MessageFns<CallerTraffic> = {
     }
     if (message.audited !== 0) {
       writer.uint32(40).uint32(message.audited);
+    }
+    for (const v of message.grpcPaths) {
+      writer.uint32(50).string(v!);
     }
     return writer;
   },
@@ -1157,6 +1165,14 @@ export const CallerTraffic: MessageFns<CallerTraffic> = {
             }
 
             message.audited = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.grpcPaths.push(reader.string());
             continue;
           }
         }

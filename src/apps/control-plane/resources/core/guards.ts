@@ -8,6 +8,7 @@ import type { NewRevision, Revision } from "./revision.ts";
 const GUARD_KINDS: readonly string[] = [
   "Access",
   "BackendTls",
+  "MeshAccess",
   "NamespaceAccess",
   "Region",
   "Rights",

@@ -1,4 +1,7 @@
 import { dirname } from "node:path";
+import { ACCESS_KIND } from "../../../../identity/core/access-rules.ts";
+import { hasGrpcRules } from "../../../../identity/core/grpc-methods.ts";
+import { MESH_ACCESS_KIND } from "../../../../identity/core/mesh-access.ts";
 import { NAMESPACE_ACCESS_KIND } from "../../../../identity/core/namespace-access.ts";
 import { hasGuardFields, hasGuards } from "../../../../routing/core/guarded-route.ts";
 import { hasBufferFields } from "../../../../routing/core/route-buffers.ts";
@@ -133,12 +136,14 @@ export function encodeResourceFile(content: SavedResources): Promise<Buffer> {
   return checksummedBytes(formatFor(content), serializeInChunks(content));
 }
 
-/** Picks the file version. Release 0.1 can read version 1. Servers that would ignore an access restriction reject 3 to 7. */
+/** Picks the file version. Release 0.1 can read version 1. Servers that would ignore an access restriction reject 3 to 8. */
 function formatFor({ revisions }: SavedResources): FileFormat {
   if (revisions.every(isBalancingOnlyPolicy)) return { ...POLICY_FILE, version: 1 };
+  if (currentSpecs(revisions, MESH_ACCESS_KIND).length > 0) return POLICY_FILE;
+  if (currentSpecs(revisions, ACCESS_KIND).some(hasGrpcRules)) return POLICY_FILE;
   const specs = currentSpecs(revisions, ROUTE_KIND).map((spec) => JSON.parse(spec));
   const guarded = specs.filter(hasGuards);
-  if (guarded.some(hasBufferFields)) return POLICY_FILE;
+  if (guarded.some(hasBufferFields)) return { ...POLICY_FILE, version: 7 };
   if (guarded.some(hasFallbackFields)) return { ...POLICY_FILE, version: 6 };
   if (currentSpecs(revisions, NAMESPACE_ACCESS_KIND).length > 0)
     return { ...POLICY_FILE, version: 5 };
