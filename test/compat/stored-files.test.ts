@@ -379,3 +379,9 @@ test.each([
     await store.close();
   },
 );
+
+test("a MeshAccess and a gRPC rule written by commit f0957cec0 load completely", () => {
+  const stored = readResourceFile(fixturePath("f0957cec0/policies"));
+  const specs = stored.map(({ key, spec = "" }) => [key, JSON.parse(spec)]);
+  expect(Object.fromEntries(specs)).toEqual(contents.CLOSED_MESH);
+});
