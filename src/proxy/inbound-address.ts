@@ -16,6 +16,7 @@ import { MeshError } from "../shared/core/mesh-error.ts";
 import { speaksMeshTls, withMeshTlsMark } from "../shared/core/mesh-tls.ts";
 import { REGIONS_MARK } from "../shared/core/regions.ts";
 import type { LocalNetwork } from "../shared/network/local-network-types.ts";
+import { defaultSourceAddress } from "./source-address.ts";
 
 /** The `inbound` value that lets callers connect directly to the application, even if the process has joined the mesh. */
 export const NO_INBOUND = "none";
@@ -87,7 +88,9 @@ export function inboundLabels({
   programHost = LOOPBACK,
 }: InboundInstance): Record<string, string | undefined> {
   if (inbound === undefined) return {};
-  const source = sourceAddress ?? (isThisMachine(programHost) ? SOURCE_LOOPBACK : "machine");
+  const looksLocal =
+    isThisMachine(programHost) && defaultSourceAddress(programHost, inbound) === undefined;
+  const source = sourceAddress ?? (looksLocal ? SOURCE_LOOPBACK : "machine");
   const portLabel = { [APP_PORTS_LABEL]: ports.map(({ port }) => port).join() };
   const others = {
     [SOURCE_ADDRESS_LABEL]: ports.some(({ protocol }) => protocol === "tcp") ? source : undefined,
@@ -135,6 +138,7 @@ async function withDefaultInbound(
     programHost: local.addressChoice === undefined ? address.value : LOOPBACK,
     ...(local.addressChoice === undefined &&
       !isInterfaceAddress(address, context.network) && { isStandIn: true }),
+    ...(address.value === "localhost" && atLoopback(local)),
     ...(isElsewhere && { addressChoice: "default" }),
   };
   // If no route leads to the control plane yet, listen on all interfaces and choose the address later.
@@ -142,6 +146,14 @@ async function withDefaultInbound(
     ...behind,
     inbound: "0.0.0.0:0",
   }));
+}
+
+/** A source address needs a known IP version. The health check finds an application that listens only on ::1. */
+function atLoopback({ probe }: InboundInstance): Pick<InboundInstance, "programHost" | "probe"> {
+  return {
+    programHost: LOOPBACK,
+    probe: probe && { ...probe, target: { ...probe.target, host: LOOPBACK } },
+  };
 }
 
 /**

@@ -1,11 +1,8 @@
-import { isIP } from "node:net";
 import type { ServerLoadReport } from "../../balancing/core/load-report.ts";
 import { type ServedRequest, ServerLoadMeter } from "../../balancing/core/served-load.ts";
 import { LOOPBACK } from "../../client/own-address.ts";
 import { operationOf } from "../../routing/core/operation.ts";
-import { protocolToUse, type TrafficKind } from "../../routing/core/port-choice.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
-import { invariant } from "../../shared/core/invariant.ts";
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { REFUSED_BY_HEADER, type RequestResult } from "../../shared/core/request-outcome.ts";
 import type { Log } from "../../shared/log/log.ts";
@@ -36,6 +33,7 @@ import type { AccessGate, AdmittedRequest } from "./access-gate.ts";
 import { TrustedProxies } from "./client-address.ts";
 import { failureResponseOf } from "./failures.ts";
 import { restoreForwardedFor } from "./original-forwarded-for.ts";
+import { ProgramTargets } from "./program-targets.ts";
 import { inboundErrorMessage } from "./refusals.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
 
@@ -160,12 +158,12 @@ export class InboundRequestHandler implements ExchangeHandler {
       idleTimeoutMs: IDLE_TIMEOUT_MS,
       maxConnectionsPerEndpoint: DEFAULT_MAX_IN_FLIGHT,
     };
-    this.#targets = targetsOf(program, program.programHost ?? LOOPBACK);
+    this.#targets = new ProgramTargets(program, program.programHost ?? LOOPBACK, clock);
   }
 
   /** @param host the address on which the program listens */
   setProgramHost(host: string): void {
-    this.#targets = targetsOf(this.program, host);
+    this.#targets = new ProgramTargets(this.program, host, this.clock);
   }
 
   setConnectTimeout(connectTimeoutMs: number): void {
@@ -175,7 +173,7 @@ export class InboundRequestHandler implements ExchangeHandler {
   handle(exchange: Exchange): void {
     const gate = this.#gate;
     // A tunnel to an HTTP port would let a caller claim any identity.
-    if (exchange.traffic === "tcp" && this.#targets.http.protocol !== "tcp")
+    if (exchange.traffic === "tcp" && !this.#targets.isTcp)
       exchange.reject(405, "BR", `This is the port of ${this.program.key}, and no proxy.`);
     else if (exchange.isShed) this.#respond(exchange, SHED);
     else if (gate === undefined) this.#limiter.admit(exchange, undefined);
@@ -261,17 +259,16 @@ export class InboundRequestHandler implements ExchangeHandler {
       request.attemptEnded("pool-full", 0, `${DEFAULT_MAX_IN_FLIGHT} requests are in flight`);
       return;
     }
-    request.sentTo(this.#targets[exchange.traffic]);
-    this.attempt(exchange, admitted, request);
+    request.sendTo(this.#targets.of(exchange));
   }
 
   attempt(
+    plain: AttemptTarget,
     exchange: Exchange,
     admitted: AdmittedRequest | undefined,
     request: AttemptListener,
   ): void {
     const tls = this.program.isStandIn ? this.#gate?.backendTls : undefined;
-    const plain = this.#targets[exchange.traffic];
     const target = tls === undefined ? plain : { ...plain, tls };
     const changes = this.#hiddenProxies && restoreForwardedFor(exchange, this.#hiddenProxies);
     const route = { path: admitted?.target ?? exchange.path, strippedPrefix: "", changes };
@@ -330,26 +327,6 @@ export class InboundRequestHandler implements ExchangeHandler {
   };
 }
 
-type ProgramTargets = Readonly<Record<TrafficKind, AttemptTarget>>;
-
-function targetsOf(program: InboundInstance, host: string): ProgramTargets {
-  const [port] = program.instance.ports;
-  invariant(port !== undefined, `${program.key} has a port`);
-  const target = {
-    address: { kind: isIP(host) === 0 ? "hostname" : "ip", value: host },
-    port: port.port,
-    // Namespaces are never empty, so this key cannot collide with another endpoint's key.
-    key: `/inbound/${program.key}/${host}/${program.sourceAddress ?? ""}`,
-    sourceAddress: program.sourceAddress,
-    otherAddresses: program.otherAddresses,
-  } as const;
-  return {
-    http: { ...target, protocol: protocolToUse(port, "http") },
-    grpc: { ...target, protocol: protocolToUse(port, "grpc") },
-    tcp: { ...target, protocol: "tcp" },
-  };
-}
-
 class InboundRequest implements AttemptListener, OpenRequest {
   index = 0;
   readonly wantsReport = false;
@@ -359,6 +336,7 @@ class InboundRequest implements AttemptListener, OpenRequest {
   readonly #admitted: AdmittedRequest | undefined;
   readonly #served: ServedRequest;
   readonly #trace: RequestTrace | undefined;
+  #target: AttemptTarget | undefined;
   #respondedAtMs: number | undefined;
   #connection: MeteredConnection | undefined;
   #hasConnectTimedOut = false;
@@ -389,8 +367,10 @@ class InboundRequest implements AttemptListener, OpenRequest {
     return this.#trace?.traceparent;
   }
 
-  sentTo(target: AttemptTarget): void {
+  sendTo(target: AttemptTarget): void {
+    this.#target = target;
     this.#trace?.attemptBegan(this.#path.program.instance.id, target, this.#served.startedAtMs);
+    this.#path.attempt(target, this.#exchange, this.#admitted, this);
   }
 
   /** Does nothing: load reports are read by the caller's agent. */
@@ -417,8 +397,8 @@ class InboundRequest implements AttemptListener, OpenRequest {
   #reconnects(elapsedMs: number): boolean {
     this.#hasConnectTimedOut = false;
     const maxMs = MAX_CONNECTING_MS[this.#exchange.seemsAbandoned ? "halfClosed" : "waiting"];
-    if (elapsedMs >= maxMs) return false;
-    this.#path.attempt(this.#exchange, this.#admitted, this);
+    if (elapsedMs >= maxMs || this.#target === undefined) return false;
+    this.#path.attempt(this.#target, this.#exchange, this.#admitted, this);
     return true;
   }
 

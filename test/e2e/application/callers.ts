@@ -129,6 +129,7 @@ export class RunningClient {
     }
     this.answers.push(instance);
     if (outcome.startsWith("Cancel")) this.failedByDesign++;
-    if (!peer.startsWith("127.")) this.bypassed++;
+    // Through the mesh, the instance sees its own address.
+    if (peer.replace("::ffff:", "") === this.container.ip) this.bypassed++;
   }
 }

@@ -4,6 +4,8 @@ import { connect, createServer, type Socket } from "node:net";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
+import { PUBLIC_REQUEST_HEADER } from "../../../src/proxy/core/public-request.ts";
+import { interfaceAddresses } from "../../../src/shared/network/interface-addresses.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -24,6 +26,11 @@ import {
 
 const ca = await testAuthority();
 const [web, orders] = [await ca.identity("web"), await ca.identity("orders")];
+
+const OWN_ADDRESS =
+  interfaceAddresses().find(
+    ({ family, address }) => family === "IPv4" && !address.startsWith("127."),
+  )?.address ?? "127.0.0.6";
 
 const greeter = async (text: string) => (await startTcpService((socket) => socket.end(text))).port;
 const responseOrErrorCodeFrom = (port: number) =>
@@ -126,7 +133,9 @@ test("an agent is not ready while another program occupies an upstream port that
 });
 
 test.runIf(IS_LINUX).each([
-  ["", "127.0.0.1", "loopback"],
+  ["", OWN_ADDRESS, "machine"],
+  [", address: localhost", OWN_ADDRESS, "machine"],
+  [", sourceAddress: 127.0.0.1", "127.0.0.1", "127.0.0.1"],
   [", sourceAddress: 127.0.0.2", "127.0.0.2", "127.0.0.2"],
 ])(
   "with the extra settings %j, a database sees the source address %s",
@@ -138,6 +147,28 @@ test.runIf(IS_LINUX).each([
     await caller.sees();
     expect(await responseOrErrorCodeFrom(port)).toBe(seen);
     expect(await page(caller, "/endpoints")).toMatch(new RegExp(`"weir-source": ?"${label}"`));
+  },
+);
+
+test.runIf(IS_LINUX).each([
+  ["", OWN_ADDRESS, "127.0.0.1"],
+  ["sourceAddress: 127.0.0.2", "127.0.0.2", "127.0.0.2"],
+])(
+  "with the extra settings %j, an HTTP server sees a caller at %s and a gateway at %s",
+  async (more, ofCaller, ofGateway) => {
+    const mesh = await aMeshWithIdentities();
+    const { port } = await aServer(({ socket }, response) => response.end(socket.remoteAddress));
+    await mesh.beside(orders, port, more);
+    const caller = await mesh.agent(web);
+    await caller.sees();
+    const seen = async (headers = {}) => String((await caller.ask({ headers })).body);
+    // The second call of a caller must not reuse the connection of the gateway's request.
+    const forwarded = { "x-forwarded-for": "127.0.0.1", "x-forwarded-proto": "https" };
+    expect([
+      await seen(),
+      await seen({ [PUBLIC_REQUEST_HEADER]: "1" }),
+      await seen(forwarded),
+    ]).toEqual([ofCaller, ofGateway, ofCaller]);
   },
 );
 

@@ -64,8 +64,8 @@ export const serviceFlagsSchema = z.strictObject({
   ),
   sourceAddress: setting(
     sourceAddressSchema.optional(),
-    "<ip> local address from which the agent connects to the application, so that a database does not treat callers from the mesh as local clients",
-    { default: "127.0.0.1" },
+    "<ip> local address from which the agent connects to the application; 127.0.0.1 makes callers from the mesh look like local clients",
+    { default: "the machine's own address, and loopback for a gateway's requests" },
   ),
   instance: setting(
     idField.optional(),

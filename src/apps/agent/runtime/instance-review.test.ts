@@ -1,17 +1,20 @@
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { quietLog } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { agentConfigFrom } from "../config.ts";
 import { InstanceSetupChecker } from "./instance-review.ts";
 
 test.each([
-  ["127.0.0.1", "", false, 1],
-  ["10.0.0.7", "", false, 0],
-  ["127.0.0.1", "", true, 0],
-  ["127.0.0.1", "sourceAddress: 10.0.0.7", false, 0],
-])(
-  "a TCP service at %s (settings: %j, has access rules: %s) gets %i loopback warnings",
-  (programHost, more, hasRules, count) => {
+  ["linux", "127.0.0.1", "", false, 0],
+  ["darwin", "127.0.0.1", "", false, 1],
+  ["darwin", "10.0.0.7", "", false, 0],
+  ["darwin", "127.0.0.1", "", true, 0],
+  ["darwin", "127.0.0.1", "sourceAddress: 10.0.0.7", false, 0],
+] as const)(
+  "on %s, a TCP service at %s (settings: %j, has access rules: %s) gets %i loopback warnings",
+  (platform, programHost, more, hasRules, count) => {
+    const spy = vi.spyOn(process, "platform", "get").mockReturnValue(platform);
+    onTestFinished(() => spy.mockRestore());
     const fileText = `instances: [{ service: db, port: 5432, inbound: auto, defaults: { protocol: tcp }, ${more} }]`;
     const [local = expect.unreachable()] = agentConfigFrom({
       flags: {},

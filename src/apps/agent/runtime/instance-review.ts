@@ -116,7 +116,7 @@ export class InstanceSetupChecker {
     if (this.labels[SOURCE_ADDRESS_LABEL] !== SOURCE_LOOPBACK || enforcesRules()) return;
     this.#deps.log.warn(
       { instance: placed.key },
-      "all callers reach this TCP service from 127.0.0.1, and many databases ask local clients for no password. Set --source-address, or add access rules",
+      "all callers reach this TCP service from loopback, and many databases ask local clients for no password. Let it listen on 127.0.0.1 on Linux, set --source-address, or add access rules",
     );
   }
 
