@@ -103,13 +103,7 @@ const SPECS: Readonly<Record<string, object>> = {
     rates: [{ name: "all", perSecond: 10, matches, at: "callers" }],
     concurrency: { max: 5, wait: "1s" },
   },
-  Access: {
-    audit: true,
-    allow: [
-      { callers: ["web"], methods: ["GET"], paths: ["/a"] },
-      { callers: ["web"], grpc: [{ service: "shop.Orders", method: "Get" }] },
-    ],
-  },
+  Access: { audit: true, allow: [{ callers: ["web"], methods: ["GET"], paths: ["/a"] }] },
   MeshAccess: { default: "deny" },
   NamespaceAccess: {
     exceptions: [{ callers: ["staging/*"], anonymous: true, services: ["orders"] }],
