@@ -224,7 +224,7 @@ const BEHIND_AGENT: Endpoint = {
   ports: [{ name: "http", port: 18_080, protocol: "http1" }],
   metadata: withAgentLabels(
     new Map(),
-    inboundLabels({ inbound: {}, instance: SERVING, enforcesAccess: true } as never),
+    inboundLabels({ inbound: "10.0.0.1:0", instance: SERVING, enforcesAccess: true } as never),
   ),
 };
 
