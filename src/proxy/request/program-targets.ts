@@ -50,7 +50,9 @@ export class ProgramTargets {
     const nowMs = this.#clock.nowMs();
     if (nowMs < this.#validUntilMs) return this.#forCallers;
     this.#validUntilMs = nowMs + ADDRESSES_VALID_MS;
-    const { sourceAddress, inbound } = this.#program;
+    const { sourceAddress, inbound, otherAddresses } = this.#program;
+    // Node tries a container's addresses in turn only without a source address. A container never sees loopback anyway.
+    if (otherAddresses !== undefined) return this.#forCallers;
     const source = sourceAddress ?? defaultSourceAddress(this.#hostAddress, inbound);
     if (source !== this.#forCallers.tcp.sourceAddress)
       this.#forCallers = targetsOf(this.#program, this.#host, source);
