@@ -1,5 +1,6 @@
 /** Replaces instances throughout an upgrade, and checks that each replica ends up with exactly the living ones. */
 import { setTimeout as delay } from "node:timers/promises";
+import type { MeshError } from "../../../src/shared/core/mesh-error.ts";
 import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import type { SecuredFleet } from "./secured-fleet.ts";
@@ -56,7 +57,14 @@ export async function startChurn(fleet: SecuredFleet, ledger: SecuredLedger): Pr
     await atAny(count, (api) => api.registry.register(registration));
     if (living.push(id) <= LIVING) return;
     const old = living.shift() ?? "";
-    await atAny(count, (api) => api.registry.deregister({ lease: leaseOf(old) }));
+    let attempts = 0;
+    await atAny(count, (api) => {
+      const isRepeated = attempts++ > 0;
+      // A replica that stops may have removed the instance without responding. The audit checks the removal.
+      return api.registry.deregister({ lease: leaseOf(old) }).catch((error: MeshError) => {
+        if (!isRepeated || error.code !== "INSTANCE_NOT_FOUND") throw error;
+      });
+    });
   };
   const differencesAt = async (api: Api): Promise<string[]> => {
     const query = { namespace: "default", service: SERVICE, pageSize: 2 * LIVING };
