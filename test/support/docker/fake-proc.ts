@@ -16,6 +16,11 @@ export class FakeProc {
     this.#write(`${pid}/net/${table}`, rows.map((row, i) => `   ${i}: ${row} 0:0\n`).join(""));
   }
 
+  setTcpCounters(pid: number, inUse: number, established: number): void {
+    this.#write(`${pid}/net/sockstat`, `TCP: inuse ${inUse} orphan 0 tw 9\nUDP: inuse 1 mem 0\n`);
+    this.#write(`${pid}/net/snmp`, `Tcp: MaxConn CurrEstab InSegs\nTcp: -1 ${established} 7\n`);
+  }
+
   setInterfaces(...names: string[]): void {
     this.#write("self/net/dev", names.map((name) => `${name}: 0 0\n`).join(""));
   }

@@ -1,5 +1,8 @@
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
+import { BoundedMap } from "../../../../shared/core/bounded-map.ts";
+import type { Clock } from "../../../../shared/timing/clock.ts";
+import { systemClock } from "../../../../shared/timing/system-clock.ts";
 import { addressesOf, type Container } from "../core/container.ts";
 import { FIRST_EPHEMERAL_PORT, NO_OPEN_PORTS, type OpenPorts } from "../core/open-ports.ts";
 
@@ -8,12 +11,29 @@ const SOCKET_ROW = /^ *\d+: (\w+):(\w+) \S+ (\w+)/gm;
 const LOOPBACK = /7F$|^0{24}01000000$/;
 const STATE = { listening: "0A", unconnected: "07" };
 
+/** The number of listeners does not show that one has replaced another, so the tables are read at least this often. */
+const LISTENERS_VALID_MS = 5_000;
+
+/** More processes than a host runs containers. The others have ended. */
+const MAX_PROCESSES = 2_000;
+
+interface LocalSocket {
+  readonly address: string;
+  readonly port: number;
+}
+
 /** What the kernel tells about containers without Docker. Their processes are visible only in the host's PID namespace. */
 export class HostProcesses {
   readonly #root: string;
+  readonly #clock: Pick<Clock, "nowMs">;
+  readonly #lastListeners = new BoundedMap<
+    string,
+    { readonly sockets: readonly LocalSocket[]; readonly validUntilMs: number }
+  >(MAX_PROCESSES);
 
-  constructor(root = "/proc") {
+  constructor(root = "/proc", clock: Pick<Clock, "nowMs"> = systemClock) {
     this.#root = root;
+    this.#clock = clock;
   }
 
   /** Whether the container's first process is visible. The control group rules out a reused process id. */
@@ -43,21 +63,47 @@ export class HostProcesses {
 
   /** Returns the ports on which other containers could call the container, in ascending order. */
   async openPorts(container: Container): Promise<OpenPorts> {
-    const read = (table: string): Promise<string> =>
-      readFile(`${this.#root}/${container.pid}/net/${table}`, "latin1").catch(() => "");
-    const portsIn = async (table: string, state: string): Promise<number[]> => {
-      const ports = [...`${await read(table)}${await read(`${table}6`)}`.matchAll(SOCKET_ROW)]
-        .filter(([, address = "", , found]) => found === state && !LOOPBACK.test(address))
-        .map(([, , port = ""]) => Number.parseInt(port, 16));
-      return [...new Set(ports)].sort((a, b) => a - b);
-    };
     if (!this.isVisible(container)) return NO_OPEN_PORTS;
-    const tcp = await portsIn("tcp", STATE.listening);
+    const tcp = portsOf(await this.#listeners(container));
     // The sockets of UDP clients look like those of servers.
-    const udp = (await portsIn("udp", STATE.unconnected)).filter(
+    const udp = portsOf(await this.#sockets(container, "udp", STATE.unconnected)).filter(
       (port) => port < FIRST_EPHEMERAL_PORT,
     );
     return { tcp, udp };
+  }
+
+  /** Reading the TCP tables takes milliseconds, because the kernel visits a slot for each possible connection of the host. */
+  async #listeners(container: Container): Promise<readonly LocalSocket[]> {
+    const key = `${container.id}/${container.pid}`;
+    const known = this.#lastListeners.get(key);
+    const nowMs = this.#clock.nowMs();
+    if (
+      known &&
+      nowMs < known.validUntilMs &&
+      known.sockets.length === this.#unconnected(container)
+    )
+      return known.sockets;
+    const sockets = await this.#sockets(container, "tcp", STATE.listening);
+    this.#lastListeners.set(key, { sockets, validUntilMs: nowMs + LISTENERS_VALID_MS });
+    return sockets;
+  }
+
+  /** Counts the TCP sockets that listen, or are just connecting or closing; `NaN` if the counters are missing. */
+  #unconnected({ pid }: Container): number {
+    const counters = `${this.#read(`${pid}/net/sockstat`)}${this.#read(`${pid}/net/sockstat6`)}`;
+    const inUse = Array.from(counters.matchAll(/^TCP6?: inuse (\d+)/gm), ([, n]) => Number(n));
+    const [names = [], values = []] = (this.#read(`${pid}/net/snmp`).match(/^Tcp: .*/gm) ?? []).map(
+      (line) => line.split(" "),
+    );
+    return inUse.reduce((sum, n) => sum + n, 0) - Number(values[names.indexOf("CurrEstab")]);
+  }
+
+  async #sockets({ pid }: Container, table: string, state: string): Promise<LocalSocket[]> {
+    const read = (name: string): Promise<string> =>
+      readFile(`${this.#root}/${pid}/net/${name}`, "latin1").catch(() => "");
+    return [...`${await read(table)}${await read(`${table}6`)}`.matchAll(SOCKET_ROW)]
+      .filter(([, , , found]) => found === state)
+      .map(([, address = "", port = ""]) => ({ address, port: Number.parseInt(port, 16) }));
   }
 
   /** @returns whether the signal was sent */
@@ -76,4 +122,9 @@ export class HostProcesses {
       return "";
     }
   }
+}
+
+function portsOf(sockets: readonly LocalSocket[]): number[] {
+  const ports = sockets.filter(({ address }) => !LOOPBACK.test(address)).map(({ port }) => port);
+  return [...new Set(ports)].sort((a, b) => a - b);
 }

@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
+import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { FakeProc } from "../../../../../test/support/docker/fake-proc.ts";
 import { aContainer } from "../../../../../test/support/docker/recorded-container.ts";
 import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
@@ -52,6 +53,23 @@ test("the open ports omit loopback, established connections and the UDP sockets 
     tcp: [80, 82, 50_051],
     udp: [8125],
   });
+});
+
+test("the TCP tables are read again only if the number of listeners has changed, or after a while", async () => {
+  const [proc, container, clock] = [new FakeProc(), aContainer({ pid: 7 }), new FakeClock()];
+  const processes = new HostProcesses(proc.root, clock);
+  proc.setProcess(7, container.id, container.address);
+  const portsWith = async (ports: number[], established: number) => {
+    proc.setSockets(7, "tcp", ...ports.map((port) => `00000000:${port.toString(16)} 0:0 0A`));
+    proc.setTcpCounters(7, ports.length + established, established);
+    return (await processes.openPorts(container)).tcp;
+  };
+  expect(await portsWith([80], 1)).toEqual([80]);
+  // One connection has ended and one port has opened, which leaves the number of sockets unchanged.
+  expect(await portsWith([80, 81], 0)).toEqual([80, 81]);
+  expect(await portsWith([80, 82], 5)).toEqual([80, 81]);
+  clock.advance(5_000);
+  expect(await portsWith([80, 82], 5)).toEqual([80, 82]);
 });
 
 test("a firewall is reported from its first drops until calls pass again", async () => {
