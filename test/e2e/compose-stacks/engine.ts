@@ -80,7 +80,9 @@ export class Engine {
 
   /** Removes everything but the images. */
   async clear(): Promise<void> {
-    await this.run(`docker ps -aq | xargs -r docker rm -f; docker network prune -f; docker volume prune -af
+    // The stop guard may be removing itself, which makes a removal of it fail.
+    await this.run(`for try in 1 2 3; do docker ps -aq | xargs -r docker rm -f && break; sleep 1; done
+      test -z "$(docker ps -aq)"; docker network prune -f; docker volume prune -af
       nft delete table inet weir_docker || true`);
   }
 
