@@ -7,5 +7,5 @@ test("the example pipelines are green exactly when their version has the traffic
   context.skip(findNatsServer() === undefined, "nats-server is not installed");
   const { result, shortfalls } = await runPipelinesScenario(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
-  expect(result.figures).toEqual({ runs: 28, wrong_exit: 0, wrong_traffic: 0 });
+  expect(result.figures).toEqual({ runs: 32, wrong_exit: 0, wrong_traffic: 0 });
 }, 900_000);
