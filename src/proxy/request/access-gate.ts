@@ -14,6 +14,7 @@ import {
 import { deliveredAccess } from "../../identity/core/namespace-access.ts";
 import { whyExportRefuses } from "../../identity/core/region-access.ts";
 import type { MeshIdentity } from "../../identity/mesh-identity.ts";
+import type { ServiceRules } from "../../routing/core/service-rules.ts";
 import type { BackendEndpointTls } from "../../shared/core/mesh-tls.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
 import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
@@ -75,6 +76,8 @@ export class AccessGate {
   readonly service: ServiceKey;
   /** The service's `BackendTls`. It arrives with the access rules, so it is known before any request is admitted. */
   backendTls: BackendEndpointTls | undefined;
+  /** The service's Route, if it has guards or guarded rules. It also arrives with the access rules. */
+  guardedRules: ServiceRules | undefined;
   readonly #deps: AccessGateDependencies;
   /** `undefined` until the service's record arrives. No request is admitted before then. */
   #spec: AccessSpec | undefined;
@@ -88,6 +91,8 @@ export class AccessGate {
   /** Not a Set: its discarded tables would keep ended requests alive until a full collection. */
   readonly #open: AdmittedRequest[] = [];
   readonly #waiting = new Set<() => void>();
+  readonly #listeners = new Set<() => void>();
+  #announcedRefusal: boolean | undefined;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(service: ServiceKey, deps: AccessGateDependencies) {
@@ -107,14 +112,32 @@ export class AccessGate {
     return (this.#spec?.mode ?? this.#deps.identity.trust().mode) === "strict";
   }
 
+  /** Whether strict mode, access rules, an isolated namespace or guards refuse some caller; `undefined` until `isReady`. */
+  get refusesCallers(): boolean | undefined {
+    if (!this.isReady) return undefined;
+    return (
+      this.isStrict || this.enforcesRules || (this.#boundary ?? this.guardedRules) !== undefined
+    );
+  }
+
+  /** Calls `listener` whenever `refusesCallers` has changed. @returns a function that removes the listener */
+  onRefusalChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
   /** Applies the service's latest access rules. Keeps the previous rules if the service has no instances. */
   update({ resources, set, upstream }: ServiceEntry): void {
     if (set.isEmpty) return;
     this.backendTls = upstream.transport.backend;
+    this.guardedRules = upstream.rules?.isGuarded ? upstream.rules : undefined;
     this.#export = readRegionRecord(resources, "Export");
     const { ofService, ofNamespace, isDefault } = deliveredAccess(resources);
     const json = ofService + ofNamespace + isDefault;
-    if (json === this.#json) return;
+    if (json === this.#json) {
+      this.#announceRefusal();
+      return;
+    }
     this.#json = json;
     const [spec, boundary] = [readAccessSpec(ofService), readAccessSpec(ofNamespace)];
     if (spec === undefined || boundary === undefined) {
@@ -190,6 +213,7 @@ export class AccessGate {
    * every second and whenever the trust configuration changes.
    */
   review(): void {
+    this.#announceRefusal();
     const nowMs = this.#deps.clock.nowMs();
     for (const admitted of [...this.#open]) {
       const { exchange } = admitted;
@@ -218,6 +242,12 @@ export class AccessGate {
     if (callers.length === 0) return [];
     this.#rows = new Map();
     return [{ ...splitServiceKey(this.service), ...EMPTY_INBOUND, callers }];
+  }
+
+  #announceRefusal(): void {
+    if (this.refusesCallers === this.#announcedRefusal) return;
+    this.#announcedRefusal = this.refusesCallers;
+    for (const listener of [...this.#listeners]) listener();
   }
 
   #judge(

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { errorMessage } from "../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { DeliveredResource } from "../../shared/core/resource.ts";
+import { hasGuards } from "../core/guarded-route.ts";
 import {
   BUFFERED_ROUTE_KIND,
   FALLBACK_ROUTE_KIND,
@@ -32,6 +33,14 @@ const ROUTING_KINDS = [
 
 export function routingResources(all: readonly DeliveredResource[] = []): DeliveredResource[] {
   return all.filter(({ kind }) => ROUTING_KINDS.includes(kind));
+}
+
+/** Whether a service's delivered Route has guards or guarded rules. Cheaper than `readRules`, as it validates nothing. */
+export function hasGuardedRoute(resources: readonly DeliveredResource[] = []): boolean {
+  return resources.some(
+    ({ kind, spec }) =>
+      kind !== ROLLOUT_KIND && ROUTING_KINDS.includes(kind) && hasGuards(JSON.parse(spec)),
+  );
 }
 
 /** @returns the compiled rules; `undefined` if there are none; or an error message if this release cannot apply them */

@@ -26,6 +26,9 @@ export const NOT_HTTP_LABEL = "weir-not-http";
 export const ACCESS_LABEL = "weir-access";
 export const ACCESS_ENFORCED = "enforced";
 
+/** Marks an inbound listener that applies the guards of its service's Route. Its value is `ACCESS_ENFORCED`. */
+export const GUARDS_LABEL = "weir-guards";
+
 /** Marks an inbound listener that stands in for another host, and applies a `BackendTls` to that hop. */
 export const STAND_IN_LABEL = "weir-stand-in";
 
@@ -55,4 +58,8 @@ export function isAccessUnconfirmed(instance: { readonly metadata: Metadata }): 
 
 export function enforcesAccess({ metadata }: { readonly metadata: Metadata }): boolean {
   return metadata.get(ACCESS_LABEL) === ACCESS_ENFORCED;
+}
+
+export function enforcesGuards({ metadata }: { readonly metadata: Metadata }): boolean {
+  return metadata.get(GUARDS_LABEL) === ACCESS_ENFORCED;
 }

@@ -1,5 +1,6 @@
 import { readAccessSpec } from "../../../identity/core/access-rules.ts";
 import { deliveredAccess, NAMESPACE_ACCESS_KIND } from "../../../identity/core/namespace-access.ts";
+import { hasGuardedRoute } from "../../../routing/schema/route-documents.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { BACKEND_TLS_KIND, speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 import type { DeliveredResource } from "../../../shared/core/resource.ts";
@@ -9,6 +10,8 @@ interface TransportRules {
   readonly isClosedByDefault: boolean;
   readonly isIsolated: boolean;
   readonly isStrict: boolean;
+  /** Whether the service's Route has guards or guarded rules. */
+  readonly isGuarded: boolean;
   /** Selects the endpoints that agents may call; `undefined` if they may call all. */
   readonly isAllowed: ((endpoint: Endpoint) => boolean) | undefined;
   /** Whether requests to an endpoint would cross the network without TLS. */
@@ -34,6 +37,9 @@ export function transportRulesOf(
     isClosedByDefault: isDefault,
     isIsolated: specOf(NAMESPACE_ACCESS_KIND) !== undefined,
     isStrict,
+    get isGuarded(): boolean {
+      return hasGuardedRoute(resources);
+    },
     isAllowed: isStrict && !isBackend ? isProtected : undefined,
     isPlaintext: (endpoint) => !isBackend && !isProtected(endpoint),
   };
