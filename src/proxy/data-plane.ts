@@ -633,9 +633,10 @@ export class DataPlane {
 function undeclaredNames(
   table: ServiceTable,
   { config: { namespace }, isInPod = false, podNames }: DataPlaneOptions,
-  { clock, log, nameResolver: resolver }: DataPlaneDependencies,
+  { clock, log, identity, nameResolver: resolver }: DataPlaneDependencies,
 ): MeshHostDetector | undefined {
   const services = createServiceLookups(table, SERVICE_WAIT_MS);
-  const place = { namespace, isInPod, podNames };
+  const isStrict = (): boolean => identity?.trust().mode === "strict";
+  const place = { namespace, isInPod, podNames, isStrict };
   return resolver && new MeshHostDetector({ ...services, ...place, clock, log, resolver });
 }

@@ -29,7 +29,8 @@ export function whyStrictRefuses(
   const rule = isOverride ? `Access ${service} has mode: strict` : "the mesh is strict";
   return (
     `the caller at ${address} has no identity, and ${service} takes mutual TLS only (${rule}). ` +
-    `Call it through an agent that has joined (WEIR_JOIN=TOKEN weir agent), or set mode: permissive in Access ${service}`
+    `Call it through an agent that has joined (WEIR_JOIN=TOKEN weir agent), or set mode: permissive in Access ${service}. ` +
+    `A caller that has an agent must use the name of ${service} itself, and not an address, an alias or a second Kubernetes Service`
   );
 }
 

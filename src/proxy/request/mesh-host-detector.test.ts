@@ -10,12 +10,14 @@ function namesOf(
   services: Map<string, boolean | undefined>,
   known: MeshHostDetectorOptions["known"] = () => undefined,
   namespaces = ["shop"],
+  isStrict = false,
 ) {
   const [clock, warnings] = [new FakeClock(), [] as string[]];
   const names = new MeshHostDetector({
     clock,
     isInPod,
     known,
+    isStrict: () => isStrict,
     namespace: "shop",
     podNames: isInPod
       ? { domain: "k8s.example", namespaces, aliases: ["aliased.edge"] }
@@ -204,4 +206,26 @@ test("while the control plane is down, a pod remembers which host names are mesh
   clock.advance(5_000);
   void names.isService("cart");
   await waitUntil(async () => expect(await names.isService("cart")).toBe(true));
+});
+
+test("in a strict mesh, a pod keeps what it knows during an outage, and guesses no other name", async () => {
+  const services = new Map<string, boolean | undefined>(SERVICES);
+  const { names, clock } = namesOf(true, ["cart.shop.svc"], services, undefined, undefined, true);
+  const verdicts = (...hosts: string[]) => Promise.all(hosts.map((one) => names.isService(one)));
+  await verdicts("orders", "wiki");
+  services.clear();
+  await verdicts(...Array.from({ length: 2_000 }, (_, i) => `site-${i}.org`));
+  for (let review = 0; review < 2; review++) {
+    clock.advance(5_000);
+    expect(await verdicts("orders", "wiki", "example.org", "cart", "cart.shop")).toEqual([
+      true,
+      false,
+      false,
+      "unknown",
+      "unknown",
+    ]);
+  }
+  services.set("shop/cart", false);
+  clock.advance(5_000);
+  expect(await names.isService("cart")).toBe(false);
 });

@@ -24,6 +24,8 @@ export interface MeshHostDetectorOptions {
   readonly namespace: string;
   readonly isInPod: boolean;
   readonly podNames?: PodNames | undefined;
+  /** Whether the mesh is strict, so that a pod must not guess that a name is outside it. */
+  readonly isStrict: () => boolean;
   /** Checks whether a service exists. Resolves with `undefined` if the control plane does not respond in time. */
   readonly exists: (named: NamedService) => Promise<boolean | undefined>;
   /** Returns this agent's cached state of a service. */
@@ -45,7 +47,11 @@ export function createServiceLookups(
   };
 }
 
+/** `unknown` if nothing has answered for a name yet, and a call in plaintext is no option. */
+export type HostVerdict = boolean | "unknown";
+
 interface Decision {
+  /** The last definite answer. */
   isService: boolean | undefined;
   isClusterName: boolean;
   named?: NamedService | undefined;
@@ -72,7 +78,7 @@ export class MeshHostDetector {
   }
 
   /** @returns a cached result, or a promise that never rejects on the first request for a name */
-  isService(host: string): boolean | Promise<boolean> {
+  isService(host: string): HostVerdict | Promise<HostVerdict> {
     const { clock, isInPod } = this.#options;
     const name = hostName(host);
     const isCandidate = isInPod || !name.includes(".");
@@ -81,15 +87,16 @@ export class MeshHostDetector {
     const decision = this.#decisionOf(name);
     if (clock.nowMs() - decision.atMs >= REVIEW_AFTER_MS)
       decision.pending ??= this.#review(decision, named, host);
-    const decided = (): boolean => {
+    const decided = (): HostVerdict => {
       const found = decision.named ?? named;
       const isKnown =
         decision.isService === true || (decision.isClusterName && this.#hasInstances(found));
-      return isKnown && !this.#isOutside(found, host);
+      if (isKnown) return !this.#isOutside(found, host);
+      return decision.isService === undefined && !this.#mayGuess ? "unknown" : false;
     };
-    return decision.isService === undefined
-      ? Promise.resolve(decision.pending).then(decided)
-      : decided();
+    const hasAnswer =
+      decision.isService !== undefined || (decision.atMs > -Infinity && this.#mayGuess);
+    return hasAnswer ? decided() : Promise.resolve(decision.pending).then(decided);
   }
 
   /** Whether a host that is outside the mesh may name a Kubernetes Service, whose next pod may have an agent. */
@@ -107,6 +114,11 @@ export class MeshHostDetector {
     if (podNames?.aliases.includes(name)) return undefined;
     const own = podNames?.namespaces[0] ?? namespace;
     return this.#decisions.get(name)?.named ?? serviceOfName(name, own, podNames?.domain);
+  }
+
+  /** On a machine, a name without an answer does not resolve, so its calls fail anyway. */
+  get #mayGuess(): boolean {
+    return !this.#options.isInPod || !this.#options.isStrict();
   }
 
   /** Finds the Service to which a short name leads if the pod's search list has several namespaces. */
@@ -148,7 +160,7 @@ export class MeshHostDetector {
   #decisionOf(name: string): Decision {
     const known = this.#decisions.get(name);
     if (known !== undefined) return known;
-    if (this.#decisions.size >= MAX_NAMES) this.#decisions.clear();
+    if (this.#decisions.size >= MAX_NAMES) this.#makeRoom();
     const decision: Decision = {
       isService: undefined,
       isClusterName: false,
@@ -158,6 +170,13 @@ export class MeshHostDetector {
     };
     this.#decisions.set(name, decision);
     return decision;
+  }
+
+  /** Forgets outside domains first, because only the control plane could decide the other names again. */
+  #makeRoom(): void {
+    for (const [name, { isClusterName }] of this.#decisions)
+      if (!isClusterName) this.#decisions.delete(name);
+    if (this.#decisions.size >= MAX_NAMES) this.#decisions.clear();
   }
 
   async #review(decision: Decision, given: NamedService, host: string): Promise<void> {
@@ -175,9 +194,9 @@ export class MeshHostDetector {
       void exists(named).then((isSo) => isSo && this.#report(decision, host, RESOLVES));
     } else {
       const isSo = await exists(named);
-      decision.isService = isSo ?? decision.isService ?? false;
-      if (isInPod && isSo === undefined && !decision.isService)
-        this.#report(decision, host, UNKNOWN);
+      decision.isService = isSo ?? decision.isService;
+      const goesAround = decision.isService === undefined ? this.#mayGuess : !decision.isService;
+      if (isInPod && isSo === undefined && goesAround) this.#report(decision, host, UNKNOWN);
     }
     decision.atMs = clock.nowMs();
     decision.pending = undefined;

@@ -108,5 +108,12 @@ export function unknownServiceMessage(
   );
 }
 
+export function undecidedHostMessage(host: string): string {
+  return (
+    `No control plane has said whether ${host} is in the mesh, and a strict mesh does not try plaintext instead. ` +
+    "Retry when this pod's agent reaches the control plane. For a host outside the mesh, add its name to no_proxy."
+  );
+}
+
 export const OVERLOADED_MESSAGE =
   "503: this proxy is overloaded. Retry later, or give the proxy more CPU with --workers.";

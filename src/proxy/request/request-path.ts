@@ -31,13 +31,14 @@ import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { AffinityKeys } from "./affinity-key.ts";
 import { clientAddressOf, TrustedProxies } from "./client-address.ts";
 import { LongBodies } from "./long-bodies.ts";
-import type { MeshHostDetector } from "./mesh-host-detector.ts";
+import type { HostVerdict, MeshHostDetector } from "./mesh-host-detector.ts";
 import type { OutsideHosts } from "./outside-hosts.ts";
 import { ProxiedRequest, type ProxiedRequestContext } from "./proxied-request.ts";
 import {
   ambiguousNameResponse,
   OVERLOADED_MESSAGE,
   tooManyInFlightMessage,
+  undecidedHostMessage,
   unknownServiceMessage,
   unroutedResponse,
 } from "./refusals.ts";
@@ -228,12 +229,17 @@ export class OutboundRequestHandler
   /** Handles an unconfigured host: routes by name if the host is a service, or else treats it as an outside host. */
   #decide(exchange: Exchange, host: string, sinceMs?: number): void {
     const isService = this.#undeclared?.isService(host) ?? false;
-    if (typeof isService === "boolean") this.#leave(exchange, host, isService, sinceMs);
+    if (typeof isService !== "object") this.#leave(exchange, host, isService, sinceMs);
     else void isService.then((isSo) => this.#leave(exchange, host, isSo, sinceMs));
   }
 
   /** @param sinceMs when the first attempt of the call began. Default: now. */
-  #leave(exchange: Exchange, host: string, isService: boolean, sinceMs?: number): void {
+  #leave(exchange: Exchange, host: string, isService: HostVerdict, sinceMs?: number): void {
+    if (isService === "unknown") {
+      const request = new ProxiedRequest(this, exchange, undefined, this.clock.nowMs());
+      request.fail(503, "NR", undecidedHostMessage(host));
+      return;
+    }
     const { path } = exchange;
     // Without an agent, a pod's server would get the Host header that the client has set.
     if (this.#undeclared?.isInPod) exchange.keepHostHeader?.();
@@ -341,7 +347,7 @@ export class OutboundRequestHandler
   async protocolOf(host: string, fallback: Protocol = "http1"): Promise<Protocol | undefined> {
     const route =
       matchHost(this.#routes, host) ??
-      ((await this.#undeclared?.isService(host))
+      ((await this.#undeclared?.isService(host)) === true
         ? matchUndeclaredHost(this.#routes, host, "", this.#undeclared)
         : undefined);
     if (route === undefined) return undefined;
