@@ -87,8 +87,14 @@ function recipeOf(architecture) {
       postremove: join(root, "packaging/linux/after-removal"),
     },
     overrides: {
-      deb: { depends: ["libc6 (>= 2.28)", "libstdc++6", "libatomic1", "passwd"] },
-      rpm: { depends: ["glibc >= 2.28", "libstdc++", "libatomic", "/usr/sbin/useradd"] },
+      deb: {
+        depends: ["libc6 (>= 2.28)", "libstdc++6", "libatomic1", "passwd"],
+        recommends: ["nftables"],
+      },
+      rpm: {
+        depends: ["glibc >= 2.28", "libstdc++", "libatomic", "/usr/sbin/useradd"],
+        recommends: ["nftables"],
+      },
     },
   };
 }

@@ -1,4 +1,5 @@
 import { withAgentLabels } from "../shared/core/agent-labels.ts";
+import { DIRECT_ACCESS_LABEL } from "../shared/core/direct-access.ts";
 import type { Health, Metadata } from "../shared/core/instance.ts";
 import { withMachineTag } from "../shared/core/machine-tag.ts";
 import type { RegistrationId } from "../shared/core/names.ts";
@@ -38,6 +39,8 @@ export interface LocalRegistration {
   warnings: readonly RegistrationWarning[];
   /** The value of `RESTART_HOLD_LABEL`, once a restart is announced. */
   restartAnnouncement?: string;
+  /** The value of `DIRECT_ACCESS_LABEL`, once it is known. */
+  directAccess?: string | undefined;
 }
 
 export interface RegistrationView {
@@ -140,8 +143,15 @@ export function leaseOfRegistration({ local, registrationId }: LocalRegistration
   return { namespace, service, instanceId: id, registrationId };
 }
 
-export function metadataToRegister({ local, restartAnnouncement }: LocalRegistration): Metadata {
-  return withAgentLabels(local.instance.metadata, { [RESTART_HOLD_LABEL]: restartAnnouncement });
+export function metadataToRegister({
+  local,
+  restartAnnouncement,
+  directAccess,
+}: LocalRegistration): Metadata {
+  return withAgentLabels(local.instance.metadata, {
+    [RESTART_HOLD_LABEL]: restartAnnouncement,
+    [DIRECT_ACCESS_LABEL]: directAccess,
+  });
 }
 
 export function toRegistrationRequest(

@@ -188,6 +188,14 @@ export class RegistrationClient {
     this.#registerAway();
   }
 
+  /** States whether other machines can reach the application's own ports. */
+  setDirectAccess(key: string, label: string): void {
+    const entry = this.#entries.get(key) ?? this.#standby.get(key);
+    if (entry === undefined || entry.directAccess === label || this.#isStopping) return;
+    entry.directAccess = label;
+    this.relabel(key, entry.local);
+  }
+
   /** Tells callers how long to wait for the instance's replacement once it drains. */
   announceRestart(key: string, announcement: string): void {
     const entry = this.#entries.get(key);

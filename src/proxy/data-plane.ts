@@ -32,6 +32,7 @@ import type { Prober, ViaAgentProber } from "../shared/probe/prober.ts";
 import { repeatTogether } from "../shared/timing/repeat.ts";
 import type { RetriedSave } from "../shared/timing/retried-save.ts";
 import type { DataPlaneOptions } from "./data-plane-options.ts";
+import type { PortBlocker } from "./direct-access.ts";
 import { FailoverMonitor } from "./failover/failover-monitor.ts";
 import type { FilterDependencies } from "./filters/filter-dependencies.ts";
 import { ReachabilityMonitor } from "./health/reachability.ts";
@@ -60,6 +61,8 @@ export interface DataPlaneDependencies extends StreamDependencies {
   readonly network?: LocalNetwork;
   /** Default: the process has not joined the mesh, and uses no mutual TLS. */
   readonly identity?: MeshIdentity | undefined;
+  /** Default: the applications' own ports are never closed. */
+  readonly portBlocker?: PortBlocker | undefined;
   /** Opens the link to the control plane. Default: this process opens its own Watch stream. */
   readonly openUplink?: UplinkFactory | undefined;
   /** Returns the calling service, for cases in which another process registers the instances. */
@@ -153,7 +156,7 @@ export class DataPlane {
     this.#sessionDrains = deps.signer && new SessionDrains(clock);
     this.#longConnections = new LongConnectionCloser(deps);
     this.table = this.#newTable();
-    const { identity, network } = deps;
+    const { identity, network, portBlocker } = deps;
     this.security =
       identity &&
       new MeshSecurity(this.table, {
@@ -161,6 +164,8 @@ export class DataPlane {
         log,
         identity,
         network,
+        portBlocker,
+        onDirectAccess: (key, label) => this.#registrations?.setDirectAccess(key, label),
         isOwn: ({ registrationId }) =>
           this.instances().some((one) => one.registrationId === registrationId),
         report: (key, endpoint) => this.#announced?.watch.reportRequests(key, [endpoint]),
@@ -391,6 +396,7 @@ export class DataPlane {
   /** Sets an instance's health, as its health check or the application itself reports it. */
   setHealth(key: string, health: Health, detail: string): void {
     this.#registrations?.healthChanged(key, health, detail);
+    this.security?.directAccess.healthChanged(key);
     if (health === "unhealthy") this.#reportStatusEarly();
   }
 
@@ -398,7 +404,7 @@ export class DataPlane {
   async remove(key: string): Promise<void> {
     this.#forgetInstance(key);
     this.#locator?.remove(key);
-    this.security?.forget(key);
+    this.security?.directAccess.forget(key);
     this.#monitor.remove(key);
     await this.#registrations?.remove(key);
   }

@@ -10,6 +10,7 @@ import {
   STAND_IN_LABEL,
   withAgentLabels,
 } from "../shared/core/agent-labels.ts";
+import type { DirectAccessMode } from "../shared/core/direct-access.ts";
 import type { Address } from "../shared/core/instance.ts";
 import { isThisMachine } from "../shared/core/loopback.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
@@ -37,6 +38,8 @@ export interface InboundInstance extends LocalInstance {
   readonly publishedPort?: number;
   /** Whether the instance's settings contain `inbound: none`. */
   readonly isDirect?: boolean;
+  /** What keeps other machines from the application's own ports. Default: `open`. */
+  readonly directAccess?: DirectAccessMode;
   /** Whether traffic capture blocks other machines from the application's own ports. */
   readonly isPortClosed?: boolean;
   /** If set, X-Forwarded-For shows neither the calling agent nor a proxy in this network. */

@@ -76,7 +76,9 @@ export class InboundPorts {
 
   /** Call when the listeners that `listenersFor` has returned are open. */
   extend(local: InboundInstance, listeners: readonly InboundPort[]): void {
-    [this.#local, this.listeners] = [local, listeners];
+    const { programHost = LOOPBACK } = this.#local;
+    [this.#local, this.listeners] = [{ ...local, programHost }, listeners];
+    if (listeners.length > 0) this.#security?.directAccess.watch(this.#local);
   }
 
   /** Returns the instance with its listeners' ports. @param addresses the bound addresses, in the order of `listeners` */
@@ -93,7 +95,8 @@ export class InboundPorts {
 
   setProgramHost({ programHost = LOOPBACK }: LocalInstance): void {
     if (this.listeners.length === 0) return;
-    this.#security?.watchPorts({ ...this.#local, programHost });
+    this.#local = { ...this.#local, programHost };
+    this.#security?.directAccess.watch(this.#local);
     for (const { handler } of this.listeners) handler.setProgramHost(programHost);
   }
 

@@ -4,6 +4,8 @@ import type { LocalInstance } from "../client/local-instance.ts";
 import { AUTO_ADDRESS, LOOPBACK } from "../client/own-address.ts";
 import { addressField } from "../shared/config/fields.ts";
 import type { SettingViolation } from "../shared/config/parse-settings.ts";
+import { enumField } from "../shared/config/word-fields.ts";
+import { DIRECT_ACCESS_MODES } from "../shared/core/direct-access.ts";
 import { type HostPort, parseHostPort, portOf, withoutPort } from "../shared/core/host-port.ts";
 import { type InboundInstance, NO_INBOUND } from "./inbound-address.ts";
 import { instanceSchema } from "./settings-schema.ts";
@@ -29,6 +31,7 @@ export const inboundInstanceSchema = instanceSchema.extend({
   // The address at which the agent receives the instance's requests, so that it can report the load.
   inbound: inboundSettingSchema.optional(),
   sourceAddress: sourceAddressSchema.optional(),
+  directAccess: enumField(DIRECT_ACCESS_MODES).optional(),
 });
 
 export type InboundInstanceSettings = z.infer<typeof inboundInstanceSchema>;
@@ -51,10 +54,15 @@ export function applyInboundSettings(
     address,
     inbound,
     sourceAddress,
-  }: Pick<InboundInstanceSettings, "address" | "inbound" | "sourceAddress">,
+    directAccess,
+  }: Pick<InboundInstanceSettings, "address" | "inbound" | "sourceAddress" | "directAccess">,
   isPortClosed = false,
 ): InboundInstance {
-  const local = sourceAddress === undefined ? given : { ...given, sourceAddress };
+  const local = {
+    ...given,
+    ...(sourceAddress && { sourceAddress }),
+    ...(directAccess && { directAccess }),
+  };
   const { probe } = local;
   if (inbound === undefined) return { ...local, inbound };
   if (inbound === NO_INBOUND) return { ...local, inbound: undefined, isDirect: true };

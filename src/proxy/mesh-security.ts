@@ -1,30 +1,23 @@
-import type { LocalInstance } from "../client/local-instance.ts";
 import type { Port } from "../shared/core/instance.ts";
 import { speaksMeshTls } from "../shared/core/mesh-tls.ts";
-import { type ServiceKey, splitServiceKey } from "../shared/core/names.ts";
-import type { LocalNetwork } from "../shared/network/local-network-types.ts";
-import { EMPTY_INBOUND, type ServiceTraffic } from "../telemetry/core/traffic-report.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../shared/core/names.ts";
+import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
+import { type DirectAccessDependencies, DirectAccessMonitor } from "./direct-access.ts";
 import { ForeignRequests, type ForeignRequestsDependencies } from "./foreign-requests.ts";
-import { findExposedPorts } from "./open-ports.ts";
 import { AccessGate, type AccessGateDependencies } from "./request/access-gate.ts";
 import type { ServiceTable } from "./upstream/service-table.ts";
 
-/** The seconds between checks for application ports that bypass the inbound listener. */
-const PORT_CHECK_SECONDS = 5;
-
-interface Dependencies extends AccessGateDependencies, ForeignRequestsDependencies {
-  readonly network: LocalNetwork | undefined;
-}
+interface Dependencies
+  extends AccessGateDependencies,
+    ForeignRequestsDependencies,
+    Omit<DirectAccessDependencies, "refusesCallers"> {}
 
 /** Applies trust and access rules in a process that has a mesh identity. */
 export class MeshSecurity {
   readonly foreign: ForeignRequests;
+  readonly directAccess: DirectAccessMonitor;
   readonly #table: ServiceTable;
   readonly #deps: Dependencies;
-  /** The applications behind inbound listeners, by instance key. */
-  readonly #programs = new Map<string, LocalInstance>();
-  readonly #openPorts: ServiceTraffic[] = [];
-  #seconds = 0;
   readonly #gates = new Map<ServiceKey, AccessGate>();
   #unsubscribe: (() => void) | undefined;
 
@@ -32,6 +25,11 @@ export class MeshSecurity {
     this.#table = table;
     this.#deps = deps;
     this.foreign = new ForeignRequests(table, deps);
+    this.directAccess = new DirectAccessMonitor({
+      ...deps,
+      refusesCallers: ({ instance: { namespace, service } }) =>
+        this.gateOf(serviceKey(namespace, service)).refusesCallers,
+    });
   }
 
   start(): void {
@@ -53,6 +51,7 @@ export class MeshSecurity {
     if (known !== undefined) return known;
     const gate = new AccessGate(service, this.#deps);
     this.#gates.set(service, gate);
+    gate.onRefusalChange(() => void this.directAccess.review());
     const name = splitServiceKey(service);
     const entry = this.#table.subscribe(name.namespace, name.service);
     if (entry === undefined) return gate;
@@ -68,37 +67,15 @@ export class MeshSecurity {
     return saved !== undefined && speaksMeshTls(saved) ? saved.ports : [];
   }
 
-  /** Starts to check and report whether other machines can reach the application without passing its inbound listener. */
-  watchPorts(program: LocalInstance): void {
-    this.#programs.set(program.key, program);
-  }
-
-  forget(key: string): void {
-    this.#programs.delete(key);
-  }
-
-  /** Rechecks access; call it every second, as certificates expire. @returns new reports of callers and open ports */
+  /** Rechecks access; call it every second, as certificates expire. @returns new reports of callers */
   secondPassed(): ServiceTraffic[] {
-    if (this.#seconds++ % PORT_CHECK_SECONDS === 0) void this.#checkPorts();
+    this.directAccess.secondPassed();
     const callers = [...this.#gates.values()].flatMap((gate) => {
       gate.review();
       return gate.take();
     });
     for (const { externalAccess, stats } of this.#table.upstreams())
       if (externalAccess !== undefined) callers.push(...externalAccess.take(stats.inFlight > 0));
-    return [...callers, ...this.#openPorts.splice(0)];
-  }
-
-  async #checkPorts(): Promise<void> {
-    const { network } = this.#deps;
-    if (network === undefined) return;
-    // Concurrent checks share one read of the kernel's tables.
-    const checks = [...this.#programs.values()].map(async (program) => {
-      const openPorts = await findExposedPorts(program, network);
-      const { namespace, service } = program.instance;
-      if (openPorts.length > 0)
-        this.#openPorts.push({ namespace, service, ...EMPTY_INBOUND, openPorts });
-    });
-    await Promise.all(checks);
+    return callers;
   }
 }

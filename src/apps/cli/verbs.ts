@@ -51,6 +51,12 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly CliCommand[]>> = {
       load: async () => (await import("./programs/programs.ts")).defineCapture(),
     },
     {
+      name: "close-ports",
+      description:
+        "install the nftables rules that close the ports in an unprivileged agent's --closed-ports-file",
+      load: async () => (await import("./programs/programs.ts")).defineClosePorts,
+    },
+    {
       name: "gateway",
       description: "run an ingress gateway that exposes services to clients outside the mesh",
       load: async () => (await import("./programs/programs.ts")).defineProgram("gateway"),

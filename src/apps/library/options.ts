@@ -18,7 +18,7 @@ import { dataPlaneShape } from "../../proxy/settings-schema.ts";
 import { boundedDuration, flagField } from "../../shared/config/fields.ts";
 import { parseSettings, settingsError } from "../../shared/config/parse-settings.ts";
 import { filePathField } from "../../shared/config/security-fields.ts";
-import { idField, nameField } from "../../shared/config/word-fields.ts";
+import { enumField, idField, nameField } from "../../shared/config/word-fields.ts";
 import type { Locality } from "../../shared/core/instance.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
@@ -106,6 +106,8 @@ export function inOwnNamespace(
 
 const registrationSchema = inboundInstanceSchema.omit({ id: true }).extend({
   id: idField.optional(),
+  // Only an agent sets firewall rules.
+  directAccess: enumField(["open", "firewalled"]).optional(),
   // How long callers hold requests for a replacement after the service's last instance has closed. Default: not at all.
   restartHold: boundedDuration({ minMs: 0, maxMs: MAX_RESTART_HOLD_MS }).optional(),
 });

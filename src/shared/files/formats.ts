@@ -41,6 +41,9 @@ export const ACME_HOST_FILE: FileFormat = { magic: "weir-acme-host", version: 1 
 /** The public keys of one issuer of tokens, with the time of their download, as JSON. */
 export const KEY_SET_FILE: FileFormat = { magic: "weir-key-set", version: 1 };
 
+/** The application ports that an agent has closed to other machines, as JSON. */
+export const CLOSED_PORTS_FILE: FileFormat = { magic: "weir-closed-ports", version: 1 };
+
 /** The subnet of a Docker agent and the address of each service in it, as JSON. */
 export const DOCKER_ADDRESSES_FILE: FileFormat = { magic: "weir-docker-addresses", version: 1 };
 /** The Weir labels and stop signals of the images of a Docker agent's containers, as JSON. */

@@ -197,6 +197,7 @@ export class FakeCli {
       dev: configure("dev"),
       gateway: configure("gateway"),
       capture: configure("capture"),
+      closePorts: () => Promise.reject(new Error("the fake loads no such program")),
       kubernetes: configure("kubernetes"),
       haproxy: (settings) => configure("haproxy")({ settings: JSON.stringify(settings) }),
       demo: () => configure("demo")({}),

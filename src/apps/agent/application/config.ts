@@ -18,6 +18,7 @@ import {
 } from "../../../shared/config/parse-settings.ts";
 import { securityViolations } from "../../../shared/config/security-fields.ts";
 import { withoutSecrets } from "../../../shared/config/without-secrets.ts";
+import type { DirectAccessMode } from "../../../shared/core/direct-access.ts";
 import { isLoopback } from "../../../shared/core/loopback.ts";
 import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type AgentConfigInput, exposedTokenViolations } from "../config/input.ts";
@@ -94,7 +95,11 @@ export function applicationConfig(
     tcp: parseTcpPorts(settings),
     upstream: upstreams,
     instances: of.instances.map((local, i) =>
-      applyInboundSettings(local, entries[i] ?? {}, settings.capture),
+      applyInboundSettings(
+        local,
+        { directAccess: directAccessMode(settings), ...entries[i] },
+        settings.capture,
+      ),
     ),
     routes: settings.routes.map(({ pathPrefix, service, stripPrefix }) => ({
       pathPrefix,
@@ -108,6 +113,14 @@ export function applicationConfig(
       ),
     ),
   };
+}
+
+/** Returns the mode of the instances that set none. Weir cannot vouch for the networks that `captureAllow` exempts. */
+function directAccessMode(settings: ApplicationSettings): DirectAccessMode | undefined {
+  const { directAccess, capture, captureAllow, closedPortsFile } = settings;
+  if (directAccess !== undefined) return directAccess;
+  if (captureAllow.length > 0) return "firewalled";
+  return capture || closedPortsFile !== undefined ? "blocked" : undefined;
 }
 
 /** Reports duplicate listen addresses, which would otherwise fail at startup as if another process held the port. */

@@ -13,6 +13,8 @@ const LIVE: readonly string[] = [...reloadableKeysOf(agentSchema.shape), "place"
 const DEPENDENTS: DependentSettings = {
   namespace: ["routes", "instances", "upstream", "tcp"],
   capture: ["instances", "captureAllow"],
+  directAccess: ["instances"],
+  closedPortsFile: ["instances"],
   tls: ["listen"],
   tokenFile: ["listen"],
 };

@@ -22,6 +22,7 @@ import {
   serviceField,
   wholeNumberField,
 } from "../../../shared/config/word-fields.ts";
+import { DIRECT_ACCESS_MODES } from "../../../shared/core/direct-access.ts";
 import { hostPartOfId } from "../../../shared/core/names.ts";
 import { MAX_RESTART_HOLD_MS } from "../../../shared/core/restart-hold.ts";
 import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../../shared/core/signals.ts";
@@ -282,6 +283,15 @@ export const agentSchema = z.strictObject({
     networks.default([]),
     "<networks> networks that may connect directly to the application's ports despite --capture, for example for health checks",
     RELOADABLE,
+  ),
+  directAccess: setting(
+    enumField(DIRECT_ACCESS_MODES).optional(),
+    "<blocked|open|firewalled> in a secured mesh, what keeps other machines from the application's own ports: nftables rules while its service refuses some caller, which need NET_ADMIN; nothing; or another firewall",
+    { default: "blocked with --capture, --closed-ports-file or --docker, otherwise open" },
+  ),
+  closedPortsFile: setting(
+    filePathField.optional(),
+    "<file> file in which an unprivileged agent lists the ports that `weir close-ports` must close",
   ),
   tcp: setting(
     z

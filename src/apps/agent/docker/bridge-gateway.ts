@@ -22,6 +22,7 @@ export interface BridgeOptions {
  */
 export class BridgeGateway {
   readonly network: HostNetwork;
+  readonly run: NetworkTool;
   /** `undefined` while the agent does not know the containers. */
   resolve: ContainerDnsOptions["resolve"] | undefined;
   readonly #subnet: BridgeSubnet;
@@ -31,7 +32,8 @@ export class BridgeGateway {
   #isListening = false;
 
   constructor(subnet: BridgeSubnet, options: BridgeOptions, cleanup: CleanupStack) {
-    this.network = new HostNetwork(subnet, options.networkTool ?? runNetworkTool);
+    this.run = options.networkTool ?? runNetworkTool;
+    this.network = new HostNetwork(subnet, this.run);
     this.#subnet = subnet;
     this.#cleanup = cleanup;
     this.#readNameServers = options.nameServers ?? followNameServers();

@@ -40,6 +40,7 @@ const UNSUPPORTED = [
   "routeHosts",
   "capture",
   "captureAllow",
+  "closedPortsFile",
   "workers",
   "workloadDir",
   "joinTokenFile",

@@ -23,6 +23,7 @@ import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import { quoteUntrusted } from "../../../shared/core/text.ts";
 import type { ProbeResult, Prober } from "../../../shared/probe/prober.ts";
+import type { AgentSettings } from "../config/schema.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
 import { type Container, LABEL_PREFIX, SIGNAL } from "./core/container.ts";
 import { AUTO_PORTS, type FoundPorts, portsToAnnounce } from "./core/open-ports.ts";
@@ -83,7 +84,8 @@ export interface Membership {
 /** Finds a container's servers on its other addresses and ports. */
 type ServerSearch = Prober & Required<Pick<InboundInstance, "otherAddresses">>;
 
-type LabelDefaults = Pick<ProxyConfig, "namespace" | "locality">;
+type LabelDefaults = Pick<ProxyConfig, "namespace" | "locality"> &
+  Pick<AgentSettings, "directAccess">;
 
 /**
  * Translates a container's labels and state into its service and instance.
@@ -157,6 +159,7 @@ export function readMembership(
             ...readInstance(container, { service, ports, added }, fields, search, {
               namespace,
               locality: defaults.locality,
+              directAccess: defaults.directAccess,
             }),
             ...forwarding,
             gainsPorts: findsPorts,
@@ -255,7 +258,7 @@ function readInstance(
   }: { service: string; ports: Port[]; added: Record<string, string | undefined> },
   label: z.infer<typeof instanceLabelSchema>,
   search: ServerSearch,
-  { namespace, locality }: LabelDefaults,
+  { namespace, locality, directAccess = "blocked" }: LabelDefaults,
 ): InboundInstance {
   const { inbound = "auto", ...fields } = label;
   if (inbound === "none")
@@ -265,7 +268,7 @@ function readInstance(
     );
   // Names repeat across hosts, so the id also holds the short form of the container's id.
   const id = `${container.name.slice(0, 100)}@${container.id.slice(0, 12)}`;
-  const entry = { ...fields, ...served, id, inbound };
+  const entry = { directAccess, ...fields, ...served, id, inbound };
   const {
     instances: [local],
     violations,
@@ -296,7 +299,6 @@ function readInstance(
     probe,
     programHost: container.address,
     otherAddresses: search.otherAddresses,
-    isPortClosed: true,
   };
 }
 

@@ -12,6 +12,7 @@ import { type ApplicationConfig, commandOnlySettings } from "../application/conf
 import { type ApplicationProxy, openApplication } from "../application/open-application.ts";
 import { planApplicationReload } from "../application/reload-plan.ts";
 import { rejectRoleChange } from "../application/running-agent.ts";
+import { isProven } from "../closed-ports/io/rule-proof.ts";
 import { defaultAgentId } from "../config/schema.ts";
 import type { AgentConfig } from "../config.ts";
 import type { RunningMachine } from "../machine/main.ts";
@@ -33,6 +34,7 @@ import { openBridge } from "./bridge.ts";
 import { BridgeGateway, type BridgeOptions } from "./bridge-gateway.ts";
 import { withholdCallingContainers } from "./calling-containers.ts";
 import type { DockerConfig } from "./config.ts";
+import { ContainerPorts } from "./container-ports.ts";
 import { Containers } from "./containers.ts";
 import type { FormerPorts } from "./core/default-port.ts";
 import { EngineFollower } from "./engine-follower.ts";
@@ -210,7 +212,16 @@ async function serveContainers(
   );
   await changes.apply(host.start, { takeOver: false, signal: cleanup.signal });
   await cleanup.waitFor(reachDocker(engine, config()));
-  const proxies = new ServiceProxies((service) => config().programOf(service), runtime);
+  const portBlocker = new ContainerPorts({
+    clock,
+    log,
+    isProven,
+    install: (script) => gateway.run("nft", ["--file", "-"], script),
+  });
+  const proxies = new ServiceProxies((service) => config().programOf(service), {
+    ...runtime,
+    portBlocker,
+  });
   const registrations = new SavedRegistrations(
     openRegistrationFile(cache, log),
     proxies,
@@ -275,6 +286,9 @@ async function serveContainers(
     ],
   });
   await cleanup.waitFor(Promise.all([follower.start().then(read.resolve), guard.review()]));
+  portBlocker.start(() => containers.all);
+  containers.observe(() => void portBlocker.review());
+  cleanup.defer(repeatTogether(clock, SWEEP_MS, () => void portBlocker.review()));
   await registrations.endFormer(containers.instanceKeys());
   return { host, proxies, containers, hostProblems };
 }

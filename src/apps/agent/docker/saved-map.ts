@@ -1,7 +1,7 @@
 import { BoundedMap } from "../../../shared/core/bounded-map.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { RetriedSave } from "../../../shared/timing/retried-save.ts";
-import type { StateFile } from "./io/state-files.ts";
+import type { StateFile } from "../runtime/io/json-file.ts";
 
 /** A map that outlasts restarts of the agent. */
 export class SavedMap<Value> {

@@ -4,7 +4,7 @@ import { serviceKey } from "../../../shared/core/names.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { RetriedSave } from "../../../shared/timing/retried-save.ts";
-import type { StateFile } from "./io/state-files.ts";
+import type { StateFile } from "../runtime/io/json-file.ts";
 import type { ServiceProxies } from "./service-proxies.ts";
 
 /** Saves the registrations, so that an agent that restarts after a crash can end them without waiting for their leases. */

@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { LeaseIdentifier } from "../../../client/attach-source.ts";
+import type { PortBlocker } from "../../../proxy/direct-access.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import { ProxyListener } from "../../../proxy/relay/proxy-listener.ts";
 import type { OpenRequest } from "../../../proxy/request/inbound-path.ts";
@@ -19,12 +20,16 @@ import type { ProcessRuntime } from "../runtime/open-runtime.ts";
 /** How long a proxy outlives its last container, so that a replacement finds the endpoints and counters in place. */
 const LINGER_MS = 60_000;
 
+interface DockerRuntime extends ProcessRuntime {
+  readonly portBlocker: PortBlocker;
+}
+
 /** The proxy that the containers of one service share. Its changes never wait for a drain or for another service. */
 export class ServiceProxy implements ProgramSummary {
   config: ProgramConfig;
   running: OpenedProgram | undefined;
   problem: unknown = "it is starting";
-  readonly #runtime: ProcessRuntime;
+  readonly #runtime: DockerRuntime;
   readonly #onWaiting: () => void;
   readonly #changes = new ChangeQueue();
   readonly #instances = new Map<string, InboundInstance>();
@@ -33,7 +38,7 @@ export class ServiceProxy implements ProgramSummary {
   #opened: Promise<void> | undefined;
   #calls: ProxyListener | undefined;
 
-  constructor(config: ProgramConfig, runtime: ProcessRuntime, onWaiting: () => void) {
+  constructor(config: ProgramConfig, runtime: DockerRuntime, onWaiting: () => void) {
     this.#onWaiting = onWaiting;
     this.config = config;
     this.#runtime = runtime;
@@ -146,7 +151,8 @@ export class ServiceProxy implements ProgramSummary {
     return this.#changes.apply(
       async (change) => {
         const program = await openProgram(this.config, this.#runtime, this.#cleanup, {
-          routesByConnection: true,
+          traits: { routesByConnection: true },
+          portBlocker: this.#runtime.portBlocker,
         });
         const { proxy, pools } = program.application;
         proxy.plane.table.onWaiting = this.#onWaiting;
@@ -177,11 +183,11 @@ export class ServiceProxies {
   /** Called when requests begin to wait in any proxy. */
   onWaiting: (() => void) | undefined;
   readonly #configOf: (service: ServiceKey) => ProgramConfig;
-  readonly #runtime: ProcessRuntime;
+  readonly #runtime: DockerRuntime;
   readonly #proxies = new Map<ServiceKey, ServiceProxy>();
   readonly #unusedSinceMs = new Map<ServiceKey, number>();
 
-  constructor(configOf: (service: ServiceKey) => ProgramConfig, runtime: ProcessRuntime) {
+  constructor(configOf: (service: ServiceKey) => ProgramConfig, runtime: DockerRuntime) {
     this.#configOf = configOf;
     this.#runtime = runtime;
   }

@@ -4,6 +4,7 @@ import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
 import { commandOnlySettings } from "../application/config.ts";
 import { planApplicationReload } from "../application/reload-plan.ts";
 import { rejectRoleChange } from "../application/running-agent.ts";
+import { openMachinePorts } from "../closed-ports/io/open-machine-ports.ts";
 import type { AgentConfig } from "../config.ts";
 import type { ConfigChange } from "../runtime/change.ts";
 import { adminListener } from "../runtime/io/admin-listeners.ts";
@@ -67,7 +68,9 @@ async function startMachine(
   if (unused.length > 0) log.warn({ unused }, "these settings apply only to a command");
   let current = first;
   let isFileInForce = true;
-  const open = (config: ProgramConfig, own: CleanupStack) => openProgram(config, runtime, own);
+  const portBlocker = openMachinePorts(first.closedPortsFile, runtime, cleanup);
+  const open = (config: ProgramConfig, own: CleanupStack) =>
+    openProgram(config, runtime, own, { traits: {}, portBlocker });
   const programs = new ProgramManager(first.programs, {
     clock,
     random: Math.random,

@@ -5,8 +5,11 @@ import type { Log } from "../../../shared/log/log.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { openApplication } from "../application/open-application.ts";
 import type { ConfigChange } from "../runtime/change.ts";
-import { type ProcessRuntime, withKnownReplicas } from "../runtime/open-runtime.ts";
-import type { ProxyRoleOptions } from "../runtime/settings.ts";
+import {
+  type ProcessRuntime,
+  type ProxyOptions,
+  withKnownReplicas,
+} from "../runtime/open-runtime.ts";
 import { type ProgramConfig, programDirName } from "./config.ts";
 import type { OpenedProgram } from "./programs.ts";
 import { requireSvid, ServiceIdentity } from "./service-identity.ts";
@@ -16,7 +19,7 @@ export async function openProgram(
   given: ProgramConfig,
   machine: ProcessRuntime,
   cleanup: CleanupStack,
-  traits: ProxyRoleOptions = {},
+  role: Pick<ProxyOptions, "traits" | "portBlocker">,
 ): Promise<OpenedProgram> {
   const { program } = given;
   const log = logOf(program, machine.log);
@@ -30,7 +33,7 @@ export async function openProgram(
     ...machine.cache,
     path: join(machine.cache.path, "programs", programDirName(program)),
   };
-  const options = { traits, member, caller: program };
+  const options = { ...role, member, caller: program };
   const application = await openApplication(
     withKnownReplicas(given, joined),
     { ...machine, log, cache },

@@ -193,7 +193,7 @@ export class LocalInstances {
         for (const { handler } of ports.listeners) handler.setConnectTimeout(connect);
       for (const served of added) {
         const { ports, listeners, configured } = served;
-        this.#plane.security?.forget(configured.key);
+        this.#plane.security?.directAccess.forget(configured.key);
         const registered = ports.instanceToRegister([...listeners.addresses.values()]);
         const instance = announced(served.placed, registered.instance);
         this.#plane.add({ ...registered, instance }, (located) => this.#located(served, located));

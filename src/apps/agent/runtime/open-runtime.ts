@@ -11,6 +11,7 @@ import { chooseOwnAddress } from "../../../client/own-address.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
 import { type JoinedIdentity, openJoinedIdentity } from "../../../identity/joined-identity.ts";
 import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
+import type { PortBlocker } from "../../../proxy/direct-access.ts";
 import { withInboundAddress } from "../../../proxy/inbound-address.ts";
 import type { EndpointPools } from "../../../proxy/relay/endpoint-pools.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
@@ -136,6 +137,8 @@ export interface ProxyOptions {
   readonly identity?: MeshIdentity | undefined;
   /** Runs the health checks. Default: over the network. */
   readonly prober?: Prober | undefined;
+  /** Default: the applications' own ports are never closed. */
+  readonly portBlocker?: PortBlocker | undefined;
   /** The service on whose behalf this proxy sends requests. Default: the service of the local instances. */
   readonly caller?: ServiceKey | undefined;
 }
@@ -205,6 +208,7 @@ export async function openProxy(
     ...client,
     ...sending,
     prober: options.prober ?? proberByKind(PROBERS_BY_KIND),
+    portBlocker: options.portBlocker,
     lastKnownGood: endpointCache(runtime, member),
     placeInstance: async (local) =>
       withInboundAddress(await withApplicationStart(local, traits.isInPod === true), surroundings),

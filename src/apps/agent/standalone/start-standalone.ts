@@ -3,6 +3,7 @@ import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { commandOnlySettings } from "../application/config.ts";
 import { type ApplicationOptions, openApplication } from "../application/open-application.ts";
 import { type RunningAgent, startApplication } from "../application/running-agent.ts";
+import { openMachinePorts } from "../closed-ports/io/open-machine-ports.ts";
 import {
   type ProcessRuntime,
   type RuntimeStartOptions,
@@ -48,6 +49,7 @@ export async function startStandalone(
     member: joined?.identity,
     identity,
     hasCommand,
+    portBlocker: openMachinePorts(config.closedPortsFile, runtime, cleanup),
     fixed: hasCommand ? IN_COMMAND_ENVIRONMENT : [],
     ...(movesDefaultPorts && { choosePorts: (one) => choosePorts(one, circumstances) }),
   };

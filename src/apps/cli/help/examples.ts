@@ -52,6 +52,12 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
       "weir capture --config /etc/weir/agent.yaml",
     ],
   ],
+  "weir close-ports": [
+    [
+      "As root, close the ports that the agent of the unit weir-agent has listed",
+      "weir close-ports /var/lib/weir-agent/closed-ports",
+    ],
+  ],
   "weir gateway": [
     [
       'Serve the Route "edge" over HTTP on a local port',

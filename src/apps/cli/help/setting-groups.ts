@@ -96,6 +96,8 @@ const GROUPS = {
       "forwardSighup",
       "shareTerminal",
       "workloadDir",
+      "directAccess",
+      "closedPortsFile",
     ],
     Routing: ["capture*", "refuseOutsideHosts", "routes", "routeHosts", "tcp", "trustForwardedFor"],
     ...PROXY,

@@ -96,6 +96,7 @@ export function createProgramLoader(options: ProgramLoaderOptions): ProgramLoade
     },
     capture: async (flags) =>
       loadableCapture((await agentReader(() => inputOf({ ...flags, capture: true })))()),
+    closePorts: async (file) => loadableClosePorts(file),
     gateway: (flags) => loadableGateway(() => inputOf(flags, "WEIR_GATEWAY_CONFIG"), context),
     kubernetes: async (flags) =>
       loadableController(inputOf(flags, "WEIR_KUBERNETES_CONFIG"), context),
@@ -140,6 +141,15 @@ function loadableCapture(config: AgentConfig): ConfiguredProgram {
   return toConfiguredProgram([], {}, async () => {
     await (await import("../../agent/main.ts")).runCapture(config);
     const lines = ["The rules are set. Start the agent with the same settings and --capture."];
+    return { lines, stop: async () => undefined, ended: Promise.resolve(EXIT.ok) };
+  });
+}
+
+function loadableClosePorts(file: string): ConfiguredProgram {
+  return toConfiguredProgram([], {}, async () => {
+    const { closePortsOfFile } = await import("../../agent/closed-ports/io/close-ports.ts");
+    const ports = await closePortsOfFile(file);
+    const lines = [`Closed to other machines: ${ports.join(", ") || "no port"}.`];
     return { lines, stop: async () => undefined, ended: Promise.resolve(EXIT.ok) };
   });
 }

@@ -60,6 +60,8 @@ export interface ProgramLoader {
   agent(flags: ParsedFlags, command: readonly string[]): Promise<ConfiguredProgram>;
   /** Installs the rules for an agent's `--capture`, then exits. */
   capture(flags: ParsedFlags): Promise<ConfiguredProgram>;
+  /** Installs the rules for an agent's `--closed-ports-file`, then exits. */
+  closePorts(file: string): Promise<ConfiguredProgram>;
   gateway(flags: ParsedFlags): Promise<ConfiguredProgram>;
   kubernetes(flags: ParsedFlags): Promise<ConfiguredProgram>;
   dev(flags: ParsedFlags): Promise<ConfiguredProgram>;
@@ -133,6 +135,17 @@ export async function defineCapture() {
       `${command.description()}. This command accepts every flag of \`weir agent\`: pass the same settings to both commands`,
     );
   };
+}
+
+export function defineClosePorts(
+  command: Command,
+  context: CliContext,
+  verdict: CommandExitStatus,
+  programs: ProgramLoader,
+): void {
+  command
+    .argument("<file>", "the agent's --closed-ports-file; a missing file opens all of its ports")
+    .action((file: string) => runProgram(context, verdict, () => programs.closePorts(file)));
 }
 
 export function defineDemo(

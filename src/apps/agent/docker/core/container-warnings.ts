@@ -121,7 +121,7 @@ export function memberWarnings(
   for (const { port } of ports)
     if (isSecured && publishedPorts.includes(port))
       warnings.push(
-        `its port ${port} is published, which bypasses access rules; remove the port from ports`,
+        `its port ${port} is published, but Weir closes it whenever the service refuses some caller, as in strict mode; use a gateway, and remove the port from ports`,
       );
   return warnings;
 }

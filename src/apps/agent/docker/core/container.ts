@@ -53,6 +53,15 @@ export interface Container {
   readonly exposedPorts: readonly number[];
   /** The container's TCP ports that Docker publishes on the host. */
   readonly publishedPorts: readonly number[];
+  /** Where Docker publishes the TCP port `target` now. `address` is `undefined` for all of the host's addresses. */
+  readonly hostPorts: readonly {
+    readonly target: number;
+    readonly address: string | undefined;
+    readonly port: number;
+  }[];
+  /** The running container's addresses on all networks. */
+  readonly ipv6Addresses: readonly string[];
+  readonly macAddresses: readonly string[];
   readonly isPrivileged: boolean;
   /** Capability names, in upper case and without `CAP_`. */
   readonly addedCapabilities: readonly string[];

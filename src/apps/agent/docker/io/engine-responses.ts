@@ -30,6 +30,22 @@ const tcpPorts = z
       .map((key) => Number.parseInt(key, 10)),
   );
 
+const hostPorts = z
+  .record(
+    z.string(),
+    z.array(z.object({ HostIp: z.string(), HostPort: z.coerce.number() })).nullable(),
+  )
+  .nullish()
+  .transform((map) =>
+    Object.entries(map ?? {}).flatMap(([key, bindings]) =>
+      (key.endsWith("/tcp") ? (bindings ?? []) : []).map(({ HostIp, HostPort }) => ({
+        target: Number.parseInt(key, 10),
+        address: /^[0.:]*$/.test(HostIp) ? undefined : HostIp,
+        port: HostPort,
+      })),
+    ),
+  );
+
 const networkSettings = z.object({
   Networks: z
     .record(
@@ -37,6 +53,8 @@ const networkSettings = z.object({
       z
         .object({
           IPAddress: z.string().nullish(),
+          GlobalIPv6Address: z.ipv6().optional().catch(undefined),
+          MacAddress: z.mac().optional().catch(undefined),
           NetworkID: z.string().nullish(),
           IPv6Gateway: z.string().nullish(),
           GwPriority: z.number().nullish(),
@@ -88,7 +106,7 @@ export const containerSchema = z.object({
     Runtime: z.string().nullish(),
     NetworkMode: z.string().nullish(),
   }),
-  NetworkSettings: networkSettings,
+  NetworkSettings: networkSettings.extend({ Ports: hostPorts }),
 });
 
 /** What the agent reads about its own container and the stop guard's. The guard inherits all of this `HostConfig`. */
@@ -244,6 +262,8 @@ export function toContainer(
     imageLabels: image?.labels,
     exposedPorts: Config.ExposedPorts,
     publishedPorts: HostConfig.PublishAllPorts ? Config.ExposedPorts : HostConfig.PortBindings,
+    hostPorts: NetworkSettings.Ports,
+    ...otherAddressKinds(NetworkSettings),
     isPrivileged: HostConfig.Privileged === true,
     addedCapabilities: HostConfig.CapAdd.map(capabilityName),
     droppedCapabilities: HostConfig.CapDrop.map(capabilityName),
@@ -255,6 +275,16 @@ export function toContainer(
     imageStopSignal: image?.stopSignal ?? SIGNAL.term,
     graceMs:
       1_000 * (graceSeconds < 0 ? MAX_GRACE_SECONDS : Math.min(graceSeconds, MAX_GRACE_SECONDS)),
+  };
+}
+
+function otherAddressKinds({
+  Networks,
+}: z.infer<typeof networkSettings>): Pick<Container, "ipv6Addresses" | "macAddresses"> {
+  const endpoints = Object.values(Networks ?? {});
+  return {
+    ipv6Addresses: endpoints.flatMap((one) => one?.GlobalIPv6Address ?? []),
+    macAddresses: endpoints.flatMap((one) => one?.MacAddress ?? []),
   };
 }
 

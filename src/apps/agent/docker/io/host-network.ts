@@ -1,9 +1,8 @@
-import { execFile } from "node:child_process";
 import { connect } from "node:net";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
+import { runNetworkProgram } from "../../runtime/io/network-program.ts";
 import { RULES_CHECK_PORT } from "../../upstreams/core/capture-rules.ts";
-import { systemProgram } from "../../upstreams/io/capture.ts";
 import { bridgeRules, type Redirect, RULES_TABLE } from "../core/bridge-rules.ts";
 import { FirewallEvidence } from "../core/firewall-evidence.ts";
 import { BRIDGE_NAME, type BridgeSubnet } from "../core/subnet.ts";
@@ -19,27 +18,15 @@ export type NetworkTool = (
 const ROUTING_TABLE = "15053";
 
 const CHECK_TIMEOUT_MS = 1_000;
-const TOOL_TIMEOUT_MS = 20_000;
 
 export const runNetworkTool: NetworkTool = (program, args, input) =>
-  new Promise((resolve, reject) => {
-    const child = execFile(
-      systemProgram(program),
-      args,
-      { timeout: TOOL_TIMEOUT_MS },
-      (error, stdout, stderr) => {
-        if (error === null) return resolve(stdout);
-        const why = stderr.trim().split("\n")[0] || error.message;
-        reject(
-          new MeshError(
-            "INVALID_ARGUMENT",
-            `--docker cannot set its network rules (${program}: ${why}). It needs the programs nft and ip, root with NET_ADMIN, and the host's network`,
-          ),
-        );
-      },
-    );
-    child.stdin?.on("error", () => undefined).end(input);
-  });
+  runNetworkProgram(
+    program,
+    args,
+    input,
+    (why) =>
+      `--docker cannot set its network rules (${why}). It needs the programs nft and ip, root with NET_ADMIN, and the host's network`,
+  );
 
 /** The route and the nftables rules that lead the containers' calls to the agent. */
 export class HostNetwork {

@@ -1,20 +1,13 @@
-import { join } from "node:path";
 import { z } from "zod";
 import type { LeaseIdentifier } from "../../../../client/attach-source.ts";
-import { parseJsonOrUndefined } from "../../../../shared/core/parse-json.ts";
-import {
-  readChecksummed,
-  setAsideCorruptFile,
-  writeChecksummed,
-} from "../../../../shared/files/checksummed.ts";
 import {
   DOCKER_ADDRESSES_FILE,
   DOCKER_IMAGES_FILE,
   DOCKER_PORTS_FILE,
   DOCKER_REGISTRATIONS_FILE,
-  type FileFormat,
 } from "../../../../shared/files/formats.ts";
 import type { Log } from "../../../../shared/log/log.ts";
+import { openJsonFile, type StateFile } from "../../runtime/io/json-file.ts";
 import type { CacheDirectory } from "../../runtime/io/state-directory.ts";
 import type { ContainerImage } from "../core/container.ts";
 import type { FormerPorts } from "../core/default-port.ts";
@@ -41,12 +34,6 @@ const registrationsSchema = z
     }),
   )
   .readonly();
-
-export interface StateFile<Content> {
-  /** What the previous run has saved. */
-  readonly saved: Content;
-  save(content: Content): Promise<void>;
-}
 
 /** The address of each `NAMESPACE/SERVICE`. Clients keep resolved addresses across a restart of the agent. */
 export type AddressFile = StateFile<Readonly<Record<string, string>>>;
@@ -108,31 +95,4 @@ export function openPortFile(
     log,
   );
   return { saved, save };
-}
-
-function openJsonFile<Content>(
-  cache: CacheDirectory,
-  name: string,
-  format: FileFormat,
-  schema: z.ZodType<Content>,
-  log: Log,
-): StateFile<Content | undefined> {
-  const path = join(cache.path, name);
-  const read = readChecksummed(path, format);
-  const saved =
-    read.kind === "ok"
-      ? schema.safeParse(parseJsonOrUndefined(read.body.toString())).data
-      : undefined;
-  if (read.kind !== "missing" && saved === undefined)
-    log.warn(
-      { path: setAsideCorruptFile(path) },
-      `the file ${name} is damaged, and the agent starts without it`,
-    );
-  return {
-    saved,
-    async save(content) {
-      if (cache.mayWrite())
-        await writeChecksummed(path, format, [Buffer.from(JSON.stringify(content))]);
-    },
-  };
 }
