@@ -17,6 +17,7 @@ import type { RequestStats } from "../telemetry/core/request-stats.ts";
 import type { RouteTrafficStats } from "../telemetry/core/route-stats-store.ts";
 import type { TapBatch } from "../telemetry/core/tap/tap.ts";
 import type { AlarmReport, ReportedAlarm } from "./alarms.ts";
+import type { Bypass } from "./callers.ts";
 import type { Finding } from "./finding.ts";
 import type { MeshEvent } from "./mesh-event.ts";
 import type { ServerResources, ServerStatus } from "./registry-service.ts";
@@ -94,6 +95,11 @@ export interface AdminPages {
       readonly namespaceAllow?: readonly AccessRule[] | undefined;
       /** The number of instances without mutual TLS, which enforce no access rules. */
       readonly unguardedCount: number;
+      /** The first instances at which a caller can get around strict mode, the rules or the guards. */
+      readonly bypasses: readonly Bypass[];
+      readonly bypassCount: number;
+      /** The number of instances whose own ports are left to a firewall that Weir cannot verify. */
+      readonly firewalledCount: number;
     };
   };
   readonly "tap?": Omit<TapBatch, "services">;

@@ -18,7 +18,10 @@ export const SERVICE_CALLERS_CODEC = message<wire.ServiceCallers>()({
       sinceAllowed: optionalMillis,
     }),
   ),
+  bypasses: list(message<wire.Bypass>()({})),
 });
 
 /** The callers of a service, and the service's instances that are reachable without mutual TLS. */
 export type ServiceCallers = ValueOf<typeof SERVICE_CALLERS_CODEC>;
+
+export type Bypass = Readonly<wire.Bypass>;

@@ -9,18 +9,18 @@ export const ACCESS_RULES: readonly DiagnosisRule[] = [
     title: "An application's port can be reached without going through its agent",
     why: "Callers that connect directly to the application bypass mutual TLS and access rules, and can claim any identity.",
     find: ({ callers, services }) =>
-      callers?.flatMap(({ namespace, service, openPorts, hasRules, isIsolated }) => {
+      callers?.flatMap(({ namespace, service, openPorts, bypassCount = 0 }) => {
         const listed = services?.find((one) => one.namespace === namespace && one.name === service);
         const { ofPods, ofMachines } = openPortsByKind(openPorts, listed?.instances);
-        // Pods must listen on their own IP for the kubelet, so an open pod port is reported only if access rules exist.
-        const open = [...ofMachines, ...(hasRules || isIsolated ? ofPods : [])];
+        // Pods must listen on their own IP for the kubelet, so an open pod port is reported only if callers are refused.
+        const open = [...ofMachines, ...(bypassCount > 0 ? ofPods : [])];
         return violationIf(open.length > 0, () => ({
           subject: `${namespace}/${service}`,
           what: `Other machines can connect to ${abbreviateList(open)}, unless a firewall blocks the connection.`,
           fix:
             ofMachines.length > 0
-              ? "weir agent --capture ...    # or make the application listen on 127.0.0.1 only"
-              : 'weir.mesh/capture: "true"    # add this annotation to the pods, or add a NetworkPolicy that allows only ports 32768 to 60999',
+              ? "weir agent --direct-access blocked ...    # or make the application listen on 127.0.0.1 only; behind another firewall, write firewalled"
+              : "weir.mesh/direct-access: blocked    # add this annotation to the pods, or make the application listen on 127.0.0.1 only; behind a NetworkPolicy, write firewalled",
         }));
       }),
   },

@@ -18,14 +18,22 @@ test("a long list of callers is abbreviated", () => {
 });
 
 test.each([
-  [{ unguardedCount: 2 }, []],
+  [{}, []],
   [{ allow: [] }, [/every request is refused/]],
   [{ allow: [], audit: true, mode: "strict" as const }, [/not refused/, /mode is strict/]],
-  [{ allow: [{}], unguardedCount: 2 }, [/no rule is refused/, /not enforced at 2 instances/]],
+  [
+    {
+      allow: [{}],
+      bypassCount: 2,
+      bypasses: [{ instanceId: "o-1", reason: "it is open", isPending: false }],
+    },
+    [/no rule is refused/, /still get in at 2 instances/, /^o-1: it is open/],
+  ],
+  [{ firewalledCount: 1 }, [/cannot verify the firewall/]],
   [{ namespaceAllow: [{ callers: ["shop/*"] }] }, [/isolated.*shop\/\*/]],
   [{ isUnreadable: true as const }, [/cannot read/]],
 ])("the notes about the access %j say what applies", (access, notes) => {
-  expect(accessNotes({ unguardedCount: 0, ...access })).toEqual(
+  expect(accessNotes({ bypasses: [], bypassCount: 0, firewalledCount: 0, ...access })).toEqual(
     notes.map((note) => expect.stringMatching(note)),
   );
 });

@@ -2,7 +2,7 @@ import type { AccessRule } from "../../identity/core/access-rules.ts";
 import { abbreviate, formatCount } from "./format-stats.ts";
 import type { AdminPageBodies } from "./mesh.ts";
 
-type Access = AdminPageBodies["rules?"]["access"];
+type Access = Omit<AdminPageBodies["rules?"]["access"], "unguardedCount">;
 
 export function describeCallers({ callers = [], anonymous }: AccessRule): string {
   const named = callers.map((caller) => (caller === "*" ? "any caller with an identity" : caller));
@@ -17,8 +17,7 @@ export function describeAllowedRequests({ methods, paths }: AccessRule): string 
 
 /** Says what applies besides the `allow` rules. Empty for a service without access settings. */
 export function accessNotes(access: Access): string[] {
-  const { mode, namespaceAllow = [], unguardedCount } = access;
-  const isRestricted = access.allow !== undefined || namespaceAllow.length > 0;
+  const { mode, namespaceAllow = [], bypasses, bypassCount, firewalledCount } = access;
   return [
     access.isUnreadable && "This replica cannot read the service's Access resource.",
     access.isDefault &&
@@ -29,9 +28,11 @@ export function accessNotes(access: Access): string[] {
         `The namespace is isolated, and admits only these callers: ${describeCallers(rule)}.`,
     ),
     mode && `The service's security mode is ${mode}.`,
-    isRestricted &&
-      unguardedCount > 0 &&
-      `The rules are not enforced at ${formatCount(unguardedCount, "instance")} without mutual TLS.`,
+    bypassCount > 0 &&
+      `Callers that the service refuses may still get in at ${formatCount(bypassCount, "instance")}.`,
+    ...bypasses.map(({ instanceId, reason }) => `${instanceId}: ${reason}.`),
+    firewalledCount > 0 &&
+      `Weir cannot verify the firewall in front of ${formatCount(firewalledCount, "instance")}.`,
   ].filter((note) => typeof note === "string");
 }
 

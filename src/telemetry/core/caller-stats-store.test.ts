@@ -57,13 +57,12 @@ test("a flood of anonymous callers evicts no identified caller", () => {
 
 test("CallerStatsStore remembers an idle caller after 7 days, but not after 9", () => {
   const statsStore = new CallerStatsStore();
-  statsStore.record(report({ callers: [caller({ id: "job" })], openPorts: ["10.0.0.1:80"] }), 0);
-  expect(statsStore.openPortsOf(KEY, 19_000)).toEqual(["10.0.0.1:80"]);
-  expect(statsStore.openPortsOf(KEY, 20_000)).toEqual([]);
+  statsStore.record(report({ callers: [caller({ id: "job" })] }), 0);
   statsStore.forgetSilent(7 * DAY_MS, () => true);
   expect(statsStore.callersOf(KEY)).toHaveLength(1);
   statsStore.forgetSilent(9 * DAY_MS, () => true);
   expect(statsStore.callersOf(KEY)).toEqual([]);
+  statsStore.record(report({ callers: [caller({ id: "job" })] }), 0);
   statsStore.forgetSilent(0, () => false);
-  expect([statsStore.callersOf(KEY), statsStore.openPortsOf(KEY, 0)]).toEqual([[], []]);
+  expect(statsStore.callersOf(KEY)).toEqual([]);
 });

@@ -6,9 +6,6 @@ import { type CallerTraffic, type InboundTraffic, MAX_TRACKED_CALLERS } from "./
 /** How long an idle caller is remembered: long enough to include a weekly job. */
 const FORGET_AFTER_MS = 8 * 24 * 3_600_000;
 
-/** An instance's unprotected port is forgotten after this long. Agents report such ports every few seconds. */
-const FORGET_PORT_AFTER_MS = 20_000;
-
 /** One caller of a service, with its counts since this replica started. */
 export interface SeenCaller extends CallerTraffic {
   readonly seenAtMs: number;
@@ -22,7 +19,6 @@ interface Entry {
   /** Identified callers have their own table, so that a flood of anonymous addresses cannot evict them. */
   readonly identified: BoundedTable<Writable<SeenCaller>>;
   readonly anonymous: BoundedTable<Writable<SeenCaller>>;
-  readonly openPorts: BoundedTable<{ seenAtMs: number }>;
 }
 
 /** The callers of each service, as the inbound ports of its instances see them. */
@@ -35,28 +31,17 @@ export class CallerStatsStore {
   }
 
   record(traffic: InboundTraffic, nowMs: number): void {
-    const { namespace, service, callers, openPorts } = traffic;
-    if (callers.length + openPorts.length === 0) return;
+    const { namespace, service, callers } = traffic;
+    if (callers.length === 0) return;
     const key = serviceKey(namespace, service);
     const entry = this.#services.get(key) ?? newEntry(this.#dropsOf?.(key));
     this.#services.set(key, entry);
-    for (const port of openPorts) {
-      const row = entry.openPorts.use(port, () => ({ seenAtMs: nowMs }), nowMs);
-      if (row !== undefined) row.seenAtMs = nowMs;
-    }
     for (const caller of callers) recordCaller(entry, caller, nowMs);
   }
 
   callersOf(key: ServiceKey): SeenCaller[] {
     const { identified, anonymous } = this.#services.get(key) ?? newEntry();
     return [...identified.rows(), ...anonymous.rows()];
-  }
-
-  openPortsOf(key: ServiceKey, nowMs: number): string[] {
-    const ports = this.#services.get(key)?.openPorts.entries() ?? [];
-    return ports
-      .filter(([, { seenAtMs }]) => nowMs - seenAtMs < FORGET_PORT_AFTER_MS)
-      .map(([port]) => port);
   }
 
   forgetSilent(nowMs: number, exists: (key: ServiceKey) => boolean): void {
@@ -105,6 +90,5 @@ function newEntry(onDropped?: OnRowDropped): Entry {
   return {
     identified: new BoundedTable(MAX_TRACKED_CALLERS, "evict", onDropped),
     anonymous: new BoundedTable(MAX_TRACKED_CALLERS, "evict", onDropped),
-    openPorts: new BoundedTable(MAX_TRACKED_CALLERS, "evict", onDropped),
   };
 }

@@ -73,7 +73,7 @@ export class BudgetedTally {
         this.#dropsOf(key)(NO_TOTALS);
         // Operators decide on access rules by the lists of callers, which must stay complete.
         return ofService
-          .filter((sum) => sum.isServed && sum.callers.length + sum.openPorts.length > 0)
+          .filter((sum) => sum.isServed && sum.callers.length > 0)
           .map((sum) => ({ ...sum, endpoints: [], requests: [] }));
       });
   }

@@ -86,8 +86,6 @@ export interface InboundTraffic extends CommonTraffic {
   readonly isServed: true;
   /** Reported only by processes with an identity. A caller with zero counts is listed for its open connections. */
   readonly callers: readonly CallerTraffic[];
-  /** The instances that other machines can reach without passing the inbound listener, as `ID at HOST:PORT`. */
-  readonly openPorts: readonly string[];
 }
 
 export type ServiceTraffic = OutboundTraffic | InboundTraffic;
@@ -117,5 +115,4 @@ export const EMPTY_INBOUND: Omit<InboundTraffic, "namespace" | "service"> = {
   endpoints: [],
   requests: [],
   callers: [],
-  openPorts: [],
 };

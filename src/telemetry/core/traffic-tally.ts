@@ -59,13 +59,11 @@ class ServiceSum {
   readonly #outbound = { retries: 0, unavailable: 0, isEncrypted: true, hadInstances: false };
   readonly #routes: BoundedTable<RouteSum>;
   readonly #callers: BoundedTable<CallerSum>;
-  readonly #openPorts: BoundedTable<string>;
 
   constructor(first: ServiceTraffic, onDropped: OnRowDropped | undefined) {
     this.#endpoints = new BoundedTable(MAX_TRACKED_ENDPOINTS, "reject", onDropped);
     this.#routes = new BoundedTable(MAX_ROUTE_ROWS, "reject", onDropped);
     this.#callers = new BoundedTable(MAX_TRACKED_CALLERS, "reject", onDropped);
-    this.#openPorts = new BoundedTable(MAX_TRACKED_CALLERS, "reject", onDropped);
     this.#first = first;
   }
 
@@ -84,7 +82,7 @@ class ServiceSum {
     const first = this.#first;
     const rows = { endpoints: this.#endpoints.rows(), requests: this.#requests.all };
     return first.isServed
-      ? { ...first, ...rows, callers: this.#callers.rows(), openPorts: this.#openPorts.rows() }
+      ? { ...first, ...rows, callers: this.#callers.rows() }
       : { ...first, ...rows, ...this.#outbound, routes: this.#routes.rows() };
   }
 
@@ -99,8 +97,7 @@ class ServiceSum {
     }
   }
 
-  #addInbound({ callers, openPorts }: InboundTraffic): void {
-    for (const port of openPorts) this.#openPorts.use(port, () => port);
+  #addInbound({ callers }: InboundTraffic): void {
     for (const caller of callers) {
       const sum = this.#callers.use(`${caller.id} ${caller.address}`, () => newCallerSum(caller));
       if (sum !== undefined) addCallerCounts(sum, caller);

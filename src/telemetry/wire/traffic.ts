@@ -70,7 +70,7 @@ function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
       audited: uint32(row.audited),
       grpcPaths: [...(row.grpcPaths ?? [])],
     })),
-    openPorts: [...fields.openPorts],
+    openPorts: [],
     endpoints: traffic.endpoints.map(endpointToWire),
   };
 }
@@ -125,7 +125,6 @@ function inboundFromWire(message: ServiceMessage): InboundTraffic {
     endpoints,
     requests: requestsIn(message, endpoints),
     callers: message.callers,
-    openPorts: message.openPorts,
   };
 }
 

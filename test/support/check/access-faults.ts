@@ -16,6 +16,9 @@ export function orders(of: Partial<ServiceCallers>): FactsChange {
     unguardedInstances: [],
     unconfirmedCount: 0,
     unconfirmedInstances: [],
+    bypasses: [],
+    bypassCount: 0,
+    firewalledCount: 0,
   };
   return (well) => ({ ...well, callers: [{ ...service, ...none, unguardedCount: 0, ...of }] });
 }

@@ -1,6 +1,7 @@
 import { Argument, type Command } from "commander";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { SECURITY_MODES, type SecurityMode } from "../../../shared/core/trust.ts";
+import { type BypassReport, findBypasses, formatBypasses, WHOLE_MESH } from "../access/bypasses.ts";
 import { findStrictModeBlockers } from "../access/strict-obstacles.ts";
 import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
@@ -38,7 +39,11 @@ export function defineSecurity(
       const mode = isHeld || wanted === undefined ? trust?.mode : wanted;
       if (wanted !== undefined && !isHeld)
         await withApi(context, options, (api) => api.identity.setMode({ mode: wanted }));
-      print(context, options, { mode, obstacles });
+      const found = await withApi(context, options, (api) =>
+        findBypasses(context, api, mode === undefined ? [] : [WHOLE_MESH]),
+      );
+      print(context, options, { mode, obstacles, ...found });
+      if (found.bypasses.length > 0) verdict.exitCode = EXIT.failed;
       if (!isHeld) return;
       context.terminal.say(
         "weir: the mode was not changed: fix the listed problems first, or add --force; to ignore earlier calls of callers that have just joined, use a shorter --since",
@@ -55,12 +60,19 @@ interface Obstacles {
 function print(
   context: CliContext,
   { output }: ConnectionOptions,
-  result: Obstacles & { readonly mode: string | undefined },
+  result: Obstacles & BypassReport & { readonly mode: string | undefined },
 ): void {
   const { mode, obstacles } = result;
   const list = obstacles.map((text) => `  ${printable(text)}\n`).join("");
+  const state =
+    result.bypasses.length > 0
+      ? `the mode is ${mode}, but callers that are refused may still get in:`
+      : `the mesh is ${mode}`;
   if (output === "json") printJson(context, result);
-  else context.terminal.out(`${list && `in the way of strict:\n${list}`}the mesh is ${mode}\n`);
+  else
+    context.terminal.out(
+      `${list && `in the way of strict:\n${list}`}${state}\n${formatBypasses(result)}`,
+    );
 }
 
 async function obstaclesOf(context: CliContext, options: SecurityOptions): Promise<string[]> {

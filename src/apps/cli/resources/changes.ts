@@ -9,6 +9,12 @@ import { formatCountOf } from "../../../shared/core/counted.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import type { ResourceName } from "../../../shared/core/resource.ts";
 import {
+  type BypassReport,
+  findBypasses,
+  formatBypasses,
+  restrictedScopes,
+} from "../access/bypasses.ts";
+import {
   addClientOptions,
   type ConnectionOptions,
   parseServiceArgument,
@@ -128,7 +134,13 @@ export async function reportResourceChanges(
     ...review.warnings,
   ];
   for (const warning of isJson ? [] : warnings) terminal.say(`warning: ${printable(warning)}`);
-  const waited = options.wait ? await waitFor(context, api, changes, options.deadline) : undefined;
+  const waited = options.wait
+    ? {
+        ...(await waitFor(context, api, changes, options.deadline)),
+        ...(await findBypasses(context, api, restrictedScopes(stored))),
+      }
+    : undefined;
+  if (waited?.bypasses.length) verdict.exitCode = EXIT.failed;
   if (waited?.pending.length) verdict.exitCode = EXIT.timeout;
   if (isJson) {
     const resources = changes.map((change) => {
@@ -136,10 +148,21 @@ export async function reportResourceChanges(
       return { ...name, outcome: describeResourceChange(change), revision: Number(revision), etag };
     });
     printJson(context, { dryRun: options.dryRun ?? false, resources, warnings, ...waited });
-  } else if (waited?.pending.length) {
-    terminal.out(formatTable(PENDING_COLUMNS, waited.pending, terminal.hasColours));
+  } else if (waited) printDelivery(context, waited, review.differences);
+}
+
+function printDelivery(
+  { terminal }: CliContext,
+  waited: Delivery & BypassReport,
+  differences: readonly CallerDifference[],
+): void {
+  const { pending, agentCount, bypasses } = waited;
+  if (pending.length > 0) {
+    terminal.out(formatTable(PENDING_COLUMNS, pending, terminal.hasColours));
     terminal.say("the change is stored, but these did not have it at the deadline");
-  } else if (waited) terminal.out(`${describeDelivery(waited.agentCount, review.differences)}\n`);
+  } else terminal.out(`${describeDelivery(agentCount, differences)}\n`);
+  if (bypasses.length > 0) terminal.out("callers that are refused may still get in:\n");
+  terminal.out(formatBypasses(waited));
 }
 
 function printChange(
@@ -165,16 +188,19 @@ function describeDelivery(agentCount: number, differences: readonly CallerDiffer
   return `${delivered}, but it is not fully applied by ${printable(abbreviateList([...callers]))}; see the warnings`;
 }
 
-/**
- * Waits for agents to receive the changes.
- * @returns the pending agents, and the highest agent count of any resource
- */
+interface Delivery {
+  readonly pending: readonly Pending[];
+  /** The highest agent count of any resource. */
+  readonly agentCount: number;
+}
+
+/** Waits for agents to receive the changes. */
 async function waitFor(
   { clock }: CliContext,
   { resources }: ControlPlaneApi,
   changes: readonly ResourceChange[],
   deadlineMs: number,
-): Promise<{ pending: Pending[]; agentCount: number }> {
+): Promise<Delivery> {
   const endMs = clock.nowMs() + deadlineMs;
   const queue = changes.flatMap(({ resource }) => resource ?? []).values();
   const result = { pending: [] as Pending[], agentCount: 0 };

@@ -192,14 +192,11 @@ class GuardedWatch implements WatchSession {
   }
 
   /** The caller of an external service enforces its access rules, and may report their results for itself only. */
-  #isOwnCall({ callers, endpoints, requests, openPorts }: InboundTraffic): boolean {
+  #isOwnCall({ callers, endpoints, requests }: InboundTraffic): boolean {
     const { name, services = [] } = this.#caller;
     const isOwn = (id: string): boolean =>
       id === name || services.some((one) => one === parseSpiffeId(id)?.name);
-    return (
-      endpoints.length + requests.length + openPorts.length === 0 &&
-      callers.every(({ id }) => isOwn(id))
-    );
+    return endpoints.length + requests.length === 0 && callers.every(({ id }) => isOwn(id));
   }
 
   /** Replaces the report's source with the caller's own service, unless the caller may register that source. */

@@ -203,12 +203,20 @@ test("/rules shows the Access of a service without instances, and the namespace'
   const grants = [{ to: ["service/shop/cart"], verbs: ["list"], on: ["default/orders"] }];
   await mesh.apply("Rights", "main", { grants });
   const accessFor = async (by: string) => (await mesh.page("rules?", "service=orders", by)).access;
-  expect(await accessFor("shop/cart")).toEqual({ allow, audit: true, unguardedCount: 0 });
+  expect(await accessFor("shop/cart")).toEqual({
+    allow,
+    audit: true,
+    unguardedCount: 0,
+    bypasses: [],
+    bypassCount: 0,
+    firewalledCount: 0,
+  });
   mesh.register("a", { isPlaintext: true });
   expect(await accessFor("reader/a")).toMatchObject({
     allow,
     namespaceAllow: [{ callers: ["default/*", "pay/*"] }],
     unguardedCount: 1,
+    bypasses: [{ instanceId: "a", reason: expect.stringContaining("behind no agent") }],
   });
 });
 

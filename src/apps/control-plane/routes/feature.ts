@@ -19,7 +19,10 @@ export const routes = {
         : { key: service, resources: parts.discovery.resourcesOf(service) };
       const wholeNamespace = serviceKey(splitServiceKey(service).namespace, "*");
       const mayListNamespace = parts.guard.may(request.caller, "list", wholeNamespace);
-      return { status: 200, body: rulesPage(source, view?.endpoints() ?? [], mayListNamespace) };
+      // The region that exports a service knows what protects its instances.
+      const endpoints = parts.discovery.find(service)?.endpoints() ?? [];
+      const mode = parts.guard.rights.rules?.mode;
+      return { status: 200, body: rulesPage(source, endpoints, mayListNamespace, mode) };
     };
     return { api, grpc: () => [routeService(api)], pages: { "/rules": page } };
   },

@@ -7,19 +7,26 @@ import { mandatoryFiltersOf } from "../../../routing/core/route-fields.ts";
 import type { CompiledRule } from "../../../routing/core/service-rules.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
+import { findBypasses } from "../service-access/bypasses.ts";
+import { transportRulesOf } from "../service-access/transport-rules.ts";
 
 type RulesPage = AdminPages["rules?"];
+
+const MAX_BYPASSES = 100;
 
 /** Builds the body of `/rules?service=NAME`. It omits the contents of filters, which can be large. */
 export function rulesPage(
   view: ServiceResources,
   endpoints: readonly Endpoint[],
   mayListNamespace: boolean,
+  meshMode: string | undefined,
 ): RulesPage {
   const route = compiledRulesOf(view).rules;
   const { ofService, ofNamespace, isDefault } = deliveredAccess(view.resources);
   const rules = route?.rules ?? [];
   const hasCatchAll = rules.some(({ spec }) => spec.matches === undefined);
+  const transport = transportRulesOf(view.resources, meshMode);
+  const { bypasses, firewalledCount } = findBypasses(endpoints, transport, meshMode !== undefined);
   return {
     rules: (route === undefined || hasCatchAll ? rules : [...rules, route.fallback]).map(ruleRow),
     guards: (route?.guards ?? []).map(({ name, spec }) => ({
@@ -34,6 +41,9 @@ export function rulesPage(
       ...(isDefault && { isDefault }),
       namespaceAllow: mayListNamespace ? readAccessSpec(ofNamespace)?.allow : undefined,
       unguardedCount: endpoints.filter((one) => !speaksMeshTls(one)).length,
+      bypasses: bypasses.slice(0, MAX_BYPASSES),
+      bypassCount: bypasses.length,
+      firewalledCount,
     },
   };
 }

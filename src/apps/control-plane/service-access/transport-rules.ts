@@ -5,7 +5,7 @@ import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { BACKEND_TLS_KIND, speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
 import type { DeliveredResource } from "../../../shared/core/resource.ts";
 
-interface TransportRules {
+export interface TransportRules {
   readonly access: ReturnType<typeof readAccessSpec>;
   readonly isClosedByDefault: boolean;
   readonly isIsolated: boolean;

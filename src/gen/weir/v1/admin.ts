@@ -980,8 +980,8 @@ export interface ServiceCallers {
   /** The IDs of up to ten instances counted in `plaintext_count`. */
   plaintextInstances: string[];
   /**
-   * The application ports that other machines can reach without passing the inbound listener, each as
-   * `ID at HOST:PORT`.
+   * For up to 1,000 instances, an application port that other machines can reach without passing the inbound listener,
+   * as `ID at HOST:PORT`.
    */
   openPorts: string[];
   /** Whether strict mode applies to the service, through either its Access resource or the mode of the mesh. */
@@ -1001,6 +1001,27 @@ export interface ServiceCallers {
   unconfirmedInstances: string[];
   /** Whether the service has no `allow` list of its own, so that the MeshAccess resource denies or audits every call. */
   isClosedByDefault: boolean;
+  /**
+   * The instances at which a caller can get around strict mode, access rules or guards: up to 1,000 if the request names
+   * a service, and otherwise up to ten.
+   */
+  bypasses: Bypass[];
+  /** The number of those instances. A replica that cannot tell leaves the field unset. */
+  bypassCount?:
+    | number
+    | undefined;
+  /** The number of instances whose own ports are left to a firewall that Weir cannot verify. */
+  firewalledCount: number;
+}
+
+/** An instance that is not known to enforce what its service refuses. */
+export interface Bypass {
+  /** The ID of the instance. */
+  instanceId: string;
+  /** How a caller can get in, as a clause for people to read. */
+  reason: string;
+  /** Whether the instance's agent may be about to close the way. */
+  isPending: boolean;
 }
 
 /** The response of AdminService.ListCallers. */
@@ -5169,6 +5190,9 @@ function createBaseServiceCallers(): ServiceCallers {
     unconfirmedCount: 0,
     unconfirmedInstances: [],
     isClosedByDefault: false,
+    bypasses: [],
+    bypassCount: undefined,
+    firewalledCount: 0,
   };
 }
 
@@ -5221,6 +5245,15 @@ export const ServiceCallers: MessageFns<ServiceCallers> = {
     }
     if (message.isClosedByDefault !== false) {
       writer.uint32(128).bool(message.isClosedByDefault);
+    }
+    for (const v of message.bypasses) {
+      Bypass.encode(v!, writer.uint32(138).fork()).join();
+    }
+    if (message.bypassCount !== undefined) {
+      writer.uint32(144).uint32(message.bypassCount);
+    }
+    if (message.firewalledCount !== 0) {
+      writer.uint32(152).uint32(message.firewalledCount);
     }
     return writer;
   },
@@ -5364,6 +5397,98 @@ export const ServiceCallers: MessageFns<ServiceCallers> = {
             }
 
             message.isClosedByDefault = reader.bool();
+            continue;
+          }
+          case 17: {
+            if (tag !== 138) {
+              break;
+            }
+
+            message.bypasses.push(Bypass.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 18: {
+            if (tag !== 144) {
+              break;
+            }
+
+            message.bypassCount = reader.uint32();
+            continue;
+          }
+          case 19: {
+            if (tag !== 152) {
+              break;
+            }
+
+            message.firewalledCount = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBypass(): Bypass {
+  return { instanceId: "", reason: "", isPending: false };
+}
+
+export const Bypass: MessageFns<Bypass> = {
+  encode(message: Bypass, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.instanceId !== "") {
+      writer.uint32(10).string(message.instanceId);
+    }
+    if (message.reason !== "") {
+      writer.uint32(18).string(message.reason);
+    }
+    if (message.isPending !== false) {
+      writer.uint32(24).bool(message.isPending);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Bypass {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBypass();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.instanceId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isPending = reader.bool();
             continue;
           }
         }

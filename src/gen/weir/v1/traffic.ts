@@ -76,8 +76,9 @@ export interface ServiceTraffic {
   /** The callers that inbound listeners with mutual TLS observed. This field is used only in `TrafficReport.served`. */
   callers: CallerTraffic[];
   /**
-   * The application ports that other machines can reach without passing the inbound listener, each as
-   * `ID at HOST:PORT`. This field is used only in `TrafficReport.served`.
+   * Replicas ignore this field, and read the instance label `weir-direct` instead.
+   *
+   * @deprecated
    */
   openPorts: string[];
   /** Whether the caller uses TLS for all endpoints of the service. */
