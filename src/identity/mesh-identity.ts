@@ -17,6 +17,11 @@ export interface InboundCaller {
   /** The reason to reject the caller regardless of access rules; `undefined` if the caller is trusted. */
   readonly distrust: string | undefined;
   readonly foreign?: ForeignCaller | undefined;
+  /**
+   * Whether the caller has an identity and has negotiated an HTTP protocol, so that its word on a request's origin counts.
+   * An agent negotiates none when it only relays an application's bytes. Default: `false`.
+   */
+  readonly isProxy?: boolean;
   /** Called when one of the caller's requests is rejected. */
   refused?(): void;
 }

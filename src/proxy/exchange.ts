@@ -178,6 +178,10 @@ export interface Exchange {
   readonly clientAddress: string;
   /** Unset if the client has no identity. */
   readonly caller?: InboundCaller | undefined;
+  /** Whether the request has the header that marks a gateway's requests, whoever has set it. Default: `false`. */
+  readonly hasPublicMark?: boolean;
+  /** The encoded `RequestView` that the client has sent, or `""`. */
+  readonly view?: string;
   /** The client uses this agent as `http_proxy`, so the host may be outside the mesh. Defaults to `false`. */
   readonly isForAnyHost?: boolean;
   /** Forwards the Host header of a request with an absolute URL, instead of the URL's host. */

@@ -5,6 +5,8 @@ import {
   ACCESS_ENFORCED,
   ACCESS_LABEL,
   APP_PORTS_LABEL,
+  GUARDS_HTTP_ONLY,
+  GUARDS_LABEL,
   SOURCE_ADDRESS_LABEL,
   SOURCE_LOOPBACK,
   STAND_IN_LABEL,
@@ -44,7 +46,7 @@ export interface InboundInstance extends LocalInstance {
   readonly isPortClosed?: boolean;
   /** If set, X-Forwarded-For shows neither the calling agent nor a proxy in this network. */
   readonly hiddenProxyNetwork?: string;
-  /** Whether the inbound listener has an identity, which it needs to enforce access rules. */
+  /** Whether the inbound listener has an identity, which it needs to enforce access rules and guards. */
   readonly enforcesAccess?: boolean;
   /** Whether the listener stands in for a server on another host, to which a `BackendTls` applies. */
   readonly isStandIn?: boolean;
@@ -95,11 +97,14 @@ export function inboundLabels({
     isThisMachine(programHost) && defaultSourceAddress(programHost, inbound) === undefined;
   const source = sourceAddress ?? (looksLocal ? SOURCE_LOOPBACK : "machine");
   const portLabel = { [APP_PORTS_LABEL]: ports.map(({ port }) => port).join() };
+  const hasTcp = ports.some(({ protocol }) => protocol === "tcp");
+  const guards = hasTcp ? GUARDS_HTTP_ONLY : ACCESS_ENFORCED;
   const others = {
-    [SOURCE_ADDRESS_LABEL]: ports.some(({ protocol }) => protocol === "tcp") ? source : undefined,
+    [SOURCE_ADDRESS_LABEL]: hasTcp ? source : undefined,
     [ACCESS_LABEL]: enforcesAccess ? ACCESS_ENFORCED : undefined,
     [REGIONS_MARK.key]: enforcesAccess ? REGIONS_MARK.value : undefined,
     [STAND_IN_LABEL]: isStandIn ? "true" : undefined,
+    [GUARDS_LABEL]: enforcesAccess ? guards : undefined,
   };
   // Near the metadata limit only the first labels fit, and callers need the numbers to choose among several ports.
   if (ports.length > 1) return { ...portLabel, ...others };

@@ -10,6 +10,7 @@ import { openJoinedIdentity } from "../../identity/joined-identity.ts";
 import type { IdentityHandle } from "../../identity/member/open-identity.ts";
 import { TlsDialer } from "../../identity/tls/endpoint-tls.ts";
 import { createHandshakeProber } from "../../identity/tls/handshake-prober.ts";
+import type { EndpointPools } from "../../proxy/relay/endpoint-pools.ts";
 import { ChannelBalancer } from "../../proxy/upstream/channel-balancer.ts";
 import { setRulePatternEngine } from "../../routing/schema/linear-regexp.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
@@ -125,6 +126,7 @@ function meshDependencies(
   const dialer = new TlsDialer(member);
   const pools = new UpstreamPools(dialer);
   const admission = new AdmissionQueues();
+  const filterPools = new Set<EndpointPools>();
   return {
     ...client,
     hostName,
@@ -132,6 +134,17 @@ function meshDependencies(
     // Loaded on demand, because programs without an identity rarely need the relay.
     openListeners: async (all, isShared) =>
       (await import("./io/inbound.ts")).openListeners(all, member, admission, isShared),
+    openFilters:
+      member &&
+      (async () => {
+        const opened = (await import("./io/inbound.ts")).openFilters(member, config.stateDir);
+        filterPools.add(opened.pools);
+        const close = (): void => {
+          filterPools.delete(opened.pools);
+          opened.pools.destroy();
+        };
+        return { deps: opened.deps, close };
+      }),
     workerHost: clusterWorkerHost(),
     killTimeoutMs: pm2KillTimeoutMs(process.env),
     release: joined?.stop,
@@ -145,7 +158,10 @@ function meshDependencies(
         ? NO_LAST_KNOWN_GOOD
         : openEndpointFile(config.stateDir, "stateDir", systemClock, log, member),
     signer: createSessionSigner(config.sessionKeyFile),
-    retirePool: (key) => pools.retire(key),
+    retirePool: (key) => {
+      pools.retire(key);
+      for (const other of filterPools) other.retire(key);
+    },
     cutPool: (key, why, graceMs) => pools.cut(key, why, graceMs),
     openHttp: (handler, identity): HttpClients<MeshFetch> => {
       const elsewhere = captureHostDispatcher();

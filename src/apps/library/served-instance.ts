@@ -1,5 +1,6 @@
 import type { LocalInstance } from "../../client/local-instance.ts";
 import type { DataPlane, DataPlaneDependencies } from "../../proxy/data-plane.ts";
+import type { FilterDependencies } from "../../proxy/filters/filter-dependencies.ts";
 import { type InboundInstance, withInboundAddress } from "../../proxy/inbound-address.ts";
 import type {
   InboundListenerSpec,
@@ -15,6 +16,10 @@ export interface ServingDependencies extends DataPlaneDependencies {
     listeners: readonly InboundListenerSpec[],
     isShared: boolean,
   ) => Promise<RunningInboundListeners>;
+  /** Set if the program has an identity, and so applies guards at its inbound ports. Its own calls apply no filters. */
+  readonly openFilters?:
+    | (() => Promise<{ readonly deps: FilterDependencies; close(): void }>)
+    | undefined;
 }
 
 /** An instance of this program that receives requests through the mesh's inbound ports. */
@@ -34,7 +39,7 @@ export async function openInstanceInboundPorts(
   given: InboundInstance,
   { controlPlane, timeouts }: DataPlaneConfig,
   plane: DataPlane,
-  { network, identity, clock, log, openListeners }: ServingDependencies,
+  { network, identity, clock, log, newId, openListeners, openFilters }: ServingDependencies,
   sharedPorts: readonly Port[] | undefined,
 ): Promise<ServedInstance | undefined> {
   if (network === undefined) return undefined;
@@ -42,21 +47,27 @@ export async function openInstanceInboundPorts(
   const placed = await withInboundAddress(given, context);
   if (placed.inbound === undefined) return undefined;
   const options = { clock, log, accessLog: new AccessLog(log), connectTimeoutMs: timeouts.connect };
+  const opened = await openFilters?.();
+  const filters = opened && plane.path.createFilterChain({ deps: opened.deps, log, newId });
   const ports = new InboundPorts(
     placed,
-    { ...options, limitsOf: plane.limitsOf },
+    { ...options, limitsOf: plane.limitsOf, filters },
     plane.security,
     sharedPorts,
   );
+  const release = (): void => {
+    ports.release();
+    opened?.close();
+  };
   const { addresses, stop } = await openListeners(ports.listeners, sharedPorts !== undefined).catch(
     (error: unknown) => {
-      ports.release();
+      release();
       throw error;
     },
   );
   return {
     local: ports.instanceToRegister(addresses),
     ports,
-    stop: (...times) => stop(...times).finally(() => ports.release()),
+    stop: (...times) => stop(...times).finally(release),
   };
 }

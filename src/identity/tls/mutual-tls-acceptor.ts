@@ -76,7 +76,7 @@ export class MutualTlsAcceptor {
         socket.once("close", this.#countForeign());
       const connection = { socket, own: this.#own, peer, region, replace };
       this.#lifetimes.add(connection);
-      return new VerifiedCaller(connection, this.#identity);
+      return new VerifiedCaller(connection, this.#identity, Boolean(socket.alpnProtocol));
     }
     this.#lifetimes.add({ socket, own: this.#own, peer, replace });
     const fault = socket.authorized ? "it names no identity" : String(socket.authorizationError);
@@ -161,12 +161,14 @@ interface VerifiedConnection {
 class VerifiedCaller implements InboundCaller {
   readonly id: string;
   readonly foreign: ForeignCaller | undefined;
+  readonly isProxy: boolean;
   /** The connection's `peer` changes when its certificate is renewed. */
   readonly #connection: VerifiedConnection;
   readonly #identity: MeshIdentity;
 
-  constructor(connection: VerifiedConnection, identity: MeshIdentity) {
+  constructor(connection: VerifiedConnection, identity: MeshIdentity, isProxy: boolean) {
     this.id = connection.peer.identity.id;
+    this.isProxy = isProxy;
     this.#connection = connection;
     this.#identity = identity;
     const { region } = connection;

@@ -1,5 +1,5 @@
 import { CACHE_CONTROL_PRIVATE, CDN_HEADERS } from "../../routing/core/cache-protection.ts";
-import { headerNameSpellings } from "../../routing/core/guarded-route.ts";
+import { headerNameSpellings, headersSentTo } from "../../routing/core/guarded-route.ts";
 import {
   buildHeaderChanges,
   type HeaderList,
@@ -24,29 +24,26 @@ const DEFAULT_TIMEOUT = "5s";
 /** The size limit for the auth service's response, enough for a login page. */
 const MAX_BODY_BYTES = 256 * 1_024;
 
-/** Headers that the auth service always receives. `accept` lets it distinguish redirectable browsers from scripts. */
-const ALWAYS_SENT = ["authorization", "cookie", "accept"];
-
 const WARNINGS_PER_SECOND = 0.1;
 
 /** Sends each request's headers to a mesh service, and admits the request only on 2xx. */
 export const open: FilterFactory<"externalAuth"> = (use, context) => {
   const { spec, service: own, rule } = use;
-  const { path = "/", port, allowedHeaders = [], allowedResponseHeaders = [] } = spec;
+  const { path = "/", port, allowedResponseHeaders = [] } = spec;
   const service = resolveServiceKey(spec.service, own);
   const to = { ...splitServiceKey(service), port };
   const limits = {
     timeoutMs: SPEC_VALUE_PARSERS.durationMs(spec.timeout ?? DEFAULT_TIMEOUT),
     maxBodyBytes: MAX_BODY_BYTES,
   };
-  const sent = [...new Set([...ALWAYS_SENT, ...allowedHeaders.map((name) => name.toLowerCase())])];
+  const sent = headersSentTo(spec);
   const copied = new Set(allowedResponseHeaders.map((name) => name.toLowerCase()));
   const removed = new Set(allowedResponseHeaders.flatMap(headerNameSpellings));
   const warnings = new TokenBucket();
   return async (filterContext) => {
     const headers = authRequestHeaders(filterContext, sent);
     const result = await context.call(to, {
-      host: filterContext.exchange.host,
+      host: filterContext.request.host,
       path,
       headers,
       ...limits,
@@ -79,21 +76,21 @@ export const open: FilterFactory<"externalAuth"> = (use, context) => {
 
 /** Builds the auth request's headers, as oauth2-proxy and Authelia expect them. Client headers cannot override them. */
 function authRequestHeaders(
-  { exchange, clientAddress }: FilterContext,
+  { exchange, request, clientAddress }: FilterContext,
   sent: readonly string[],
 ): HeaderList {
-  const path = withoutQuery(exchange.path);
+  const path = withoutQuery(request.path);
   const own: HeaderList = [
-    ["x-forwarded-method", exchange.method],
+    ["x-forwarded-method", request.method],
     ["x-forwarded-proto", exchange.header("x-forwarded-proto") === "https" ? "https" : "http"],
-    ["x-forwarded-host", exchange.host],
-    ["x-forwarded-uri", (normalizePath(path) ?? path) + exchange.path.slice(path.length)],
+    ["x-forwarded-host", request.host],
+    ["x-forwarded-uri", (normalizePath(path) ?? path) + request.path.slice(path.length)],
     ["x-forwarded-for", clientAddress],
     ["x-real-ip", clientAddress],
     ["x-request-id", exchange.requestId ?? exchange.header("x-request-id")],
     [PUBLIC_REQUEST_HEADER, "1"],
   ];
-  const theirs = sent.map((name) => [name, exchange.header(name)] as const);
+  const theirs = sent.map((name) => [name, request.header(name)] as const);
   return withDefaultHeaders(own, theirs).filter(([, value]) => value !== "");
 }
 

@@ -1,3 +1,4 @@
+import type { RequestWithPath } from "../../routing/core/arrival-check.ts";
 import type { FilterField } from "../../routing/core/filter-spec.ts";
 import type { ServiceMatch } from "../../routing/core/match.ts";
 import {
@@ -47,6 +48,8 @@ export interface FilterRuntime {
 /** The state of one request while it passes through the filters. */
 export class FilterContext {
   readonly exchange: Exchange;
+  /** The request that access filters judge. At an instance, it may be the request before the Route changed it. */
+  request: RequestWithPath;
   readonly trustedProxies: TrustedProxies;
   /** The headers that the request's rules add to the response. */
   readonly ruleHeaders: HeaderList;
@@ -56,6 +59,7 @@ export class FilterContext {
 
   constructor(exchange: Exchange, trustedProxies: TrustedProxies, ruleHeaders: HeaderList = []) {
     this.exchange = exchange;
+    this.request = exchange;
     this.trustedProxies = trustedProxies;
     this.ruleHeaders = ruleHeaders;
   }

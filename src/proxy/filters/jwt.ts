@@ -1,7 +1,7 @@
 import { headerNameSpellings } from "../../routing/core/guarded-route.ts";
 import { MESH_DOMAIN, meshServiceOf } from "../../routing/core/match.ts";
 import { buildHeaderChanges, type MessageChanges } from "../../routing/core/message-changes.ts";
-import { headerOrCookieValue } from "../../routing/core/request-match.ts";
+import { headerOrCookieValue, type RouteRequest } from "../../routing/core/request-match.ts";
 import type { AppliedFilter } from "../../routing/core/service-rules.ts";
 import { SPEC_VALUE_PARSERS } from "../../routing/schema/route-schema.ts";
 import { BoundedMap } from "../../shared/core/bounded-map.ts";
@@ -12,7 +12,6 @@ import {
   type JwtClaims,
   whyTokenInvalid,
 } from "../core/token-claims.ts";
-import type { Exchange } from "../exchange.ts";
 import {
   denialResponse,
   FILTER_UNAVAILABLE_RESPONSE,
@@ -58,7 +57,7 @@ export const open: FilterFactory<"jwt"> = (use, context) => {
   const all = [first, ...others];
   const missing = denialResponse(use, 401, "needs a token", [["www-authenticate", "Bearer"]]);
   return (filterContext) => {
-    const token = tokenOf(filterContext.exchange, spec.from);
+    const token = tokenOf(filterContext.request, spec.from);
     if (token === "") return missing;
     for (const verifier of all) {
       const claims = verifier.known(token);
@@ -128,9 +127,9 @@ function unverifiedIssuer(token: string): unknown {
   }
 }
 
-function tokenOf(exchange: Exchange, from: string | undefined): string {
+function tokenOf(request: RouteRequest, from: string | undefined): string {
   const value =
-    from === undefined ? exchange.header("authorization") : headerOrCookieValue(exchange, from);
+    from === undefined ? request.header("authorization") : headerOrCookieValue(request, from);
   // A cookie value may be enclosed in double quotes. Source: RFC 6265, 4.1.1.
   const text = from?.startsWith("cookie:") ? value.replace(/^"(.*)"$/, "$1") : value;
   const scheme = /^bearer +/i.exec(text)?.[0];

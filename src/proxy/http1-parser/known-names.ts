@@ -25,8 +25,10 @@ const NAMES = [
   "x-forwarded-proto",
   "x-weir-caller",
   "x-weir-caller-region",
+  "x-weir-public",
   "x-weir-reason",
   "x-weir-refused-by",
+  "x-weir-view",
 ] as const;
 
 export type KnownHeaderName = (typeof NAMES)[number];

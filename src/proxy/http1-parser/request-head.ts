@@ -95,6 +95,8 @@ export class RequestHead {
   forwardedProto = "";
   forwardedPrefix = "";
   proxyAuthorization = "";
+  hasPublicMark = false;
+  view = "";
   options: ConnectionOptions = parseConnectionHeader("");
   /** The header lines to forward to the endpoint, each with CRLF. */
   lines = "";
@@ -230,6 +232,12 @@ export class RequestHead {
         return false;
       case "x-forwarded-prefix":
         this.forwardedPrefix = appendToCommaList(this.forwardedPrefix, reader.value);
+        return false;
+      case "x-weir-public":
+        this.hasPublicMark = true;
+        return true;
+      case "x-weir-view":
+        this.view = reader.value;
         return false;
       case "traceparent":
         this.traceparent = appendToCommaList(this.traceparent, reader.value);

@@ -90,6 +90,14 @@ export class Http1Exchange implements Exchange, AttemptContext {
     return this.client.caller;
   }
 
+  get hasPublicMark(): boolean {
+    return this.head.hasPublicMark;
+  }
+
+  get view(): string {
+    return this.head.view;
+  }
+
   get traceparent(): string {
     return this.head.traceparent;
   }

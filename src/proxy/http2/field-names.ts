@@ -24,8 +24,10 @@ export type FieldKind =
   | "x-forwarded-host"
   | "x-forwarded-prefix"
   | "x-forwarded-proto"
+  | "x-weir-public"
   | "x-weir-reason"
   | "x-weir-refused-by"
+  | "x-weir-view"
   /** A header that names the caller or its region, in any spelling that servers treat as equivalent. */
   | "caller"
   /** A header that is meant only for the first proxy, and is not forwarded. */
@@ -63,8 +65,10 @@ const READ: readonly FieldKind[] = [
   "x-forwarded-host",
   "x-forwarded-prefix",
   "x-forwarded-proto",
+  "x-weir-public",
   "x-weir-reason",
   "x-weir-refused-by",
+  "x-weir-view",
 ];
 
 const HOP: ReadonlySet<string> = new Set([

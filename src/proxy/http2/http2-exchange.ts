@@ -140,6 +140,14 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamHandler {
     return this.#arrivedAtMs === 0 ? 0 : performance.now() - this.#arrivedAtMs;
   }
 
+  get hasPublicMark(): boolean {
+    return this.request.hasPublicMark;
+  }
+
+  get view(): string {
+    return this.request.view;
+  }
+
   get traceparent(): string {
     return this.request.traceparent;
   }

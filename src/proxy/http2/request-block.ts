@@ -59,6 +59,8 @@ export class RequestHeaderBlock implements AdmissionFields {
   reportFormat = "";
   forwardedFor = "";
   proxyAuthorization = "";
+  hasPublicMark = false;
+  view = "";
   isAdmitted = false;
   /** Why the request is refused; `undefined` if it is valid. */
   fault: HeadParseError | undefined;
@@ -105,6 +107,7 @@ export class RequestHeaderBlock implements AdmissionFields {
     if (reader.hasControls) block.#refuse("a header holds a control character");
     sharedBlockBuilder.finishCopy(reader);
     sharedBlockBuilder.add(block.#forwardedFields(origin));
+    block.hasPublicMark ||= origin.edge !== undefined;
     block.fault = block.#findFault();
     if (block.#traceCount === 0) block.#traceStart = block.#traceEnd = sharedBlockBuilder.length;
     if (block.isGrpc || block.reportFormat !== "") block.#bytes = sharedBlockBuilder.finish();
@@ -283,6 +286,12 @@ export class RequestHeaderBlock implements AdmissionFields {
         return false;
       case "x-forwarded-prefix":
         this.#forwardedPrefix = reader.value;
+        return false;
+      case "x-weir-public":
+        this.hasPublicMark = true;
+        return true;
+      case "x-weir-view":
+        this.view = reader.value;
         return false;
       case "traceparent":
         this.#traceCount += 1;

@@ -14,6 +14,7 @@ import {
 import { deliveredAccess } from "../../identity/core/namespace-access.ts";
 import { whyExportRefuses } from "../../identity/core/region-access.ts";
 import type { MeshIdentity } from "../../identity/mesh-identity.ts";
+import type { MessageChanges } from "../../routing/core/message-changes.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
 import type { BackendEndpointTls } from "../../shared/core/mesh-tls.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
@@ -53,7 +54,9 @@ export interface AccessGateDependencies {
 export interface AdmittedRequest {
   readonly exchange: Exchange;
   /** The path and query to send to the local program. */
-  readonly target: string;
+  target: string;
+  /** The changes that the service's guards make to the request and its response. */
+  changes: MessageChanges | undefined;
   /** The position in the gate's array of open requests. */
   index: number;
   /** When `review` first found that the request is no longer allowed. */
@@ -78,6 +81,8 @@ export class AccessGate {
   backendTls: BackendEndpointTls | undefined;
   /** The service's Route, if it has guards or guarded rules. It also arrives with the access rules. */
   guardedRules: ServiceRules | undefined;
+  /** The service's instances, as callers see them. */
+  upstream: ServiceEntry["upstream"] | undefined;
   readonly #deps: AccessGateDependencies;
   /** `undefined` until the service's record arrives. No request is admitted before then. */
   #spec: AccessSpec | undefined;
@@ -129,6 +134,7 @@ export class AccessGate {
   /** Applies the service's latest access rules. Keeps the previous rules if the service has no instances. */
   update({ resources, set, upstream }: ServiceEntry): void {
     if (set.isEmpty) return;
+    this.upstream = upstream;
     this.backendTls = upstream.transport.backend;
     this.guardedRules = upstream.rules?.isGuarded ? upstream.rules : undefined;
     this.#export = readRegionRecord(resources, "Export");
@@ -194,6 +200,7 @@ export class AccessGate {
     const admitted = {
       exchange,
       target: typeof target === "string" ? target : exchange.path,
+      changes: undefined,
       index: this.#open.length,
       refusedAtMs: undefined,
     };

@@ -1,6 +1,7 @@
 import type { ServerLoadReport } from "../../balancing/core/load-report.ts";
 import { type ServedRequest, ServerLoadMeter } from "../../balancing/core/served-load.ts";
 import { LOOPBACK } from "../../client/own-address.ts";
+import { combineMessageChanges } from "../../routing/core/message-changes.ts";
 import { operationOf } from "../../routing/core/operation.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
@@ -20,6 +21,7 @@ import type {
   ReasonFlag,
   RejectedRequest,
 } from "../exchange.ts";
+import type { FilterChain } from "../filters/filter-chain.ts";
 import type { ForeignAdmission } from "../foreign-requests.ts";
 import type { InboundInstance } from "../inbound-address.ts";
 import { InboundLimiter } from "../limits/inbound-limiter.ts";
@@ -32,6 +34,8 @@ import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import type { AccessGate, AdmittedRequest } from "./access-gate.ts";
 import { TrustedProxies } from "./client-address.ts";
 import { failureResponseOf } from "./failures.ts";
+import { InboundGuards } from "./inbound-guards.ts";
+import { isFromGateway, WITHOUT_INTERNAL_HEADERS } from "./internal-headers.ts";
 import { restoreForwardedFor } from "./original-forwarded-for.ts";
 import { ProgramTargets } from "./program-targets.ts";
 import { inboundErrorMessage } from "./refusals.ts";
@@ -43,6 +47,8 @@ export interface InboundPathOptions {
   readonly connectTimeoutMs: number;
   /** Default: no limits. */
   readonly limitsOf?: (service: ServiceKey) => ServiceLimits | undefined;
+  /** Runs the filters of guards. Default: requests that need a filter are rejected. */
+  readonly filters?: FilterChain | undefined;
   /** Default: no proxy is trusted. */
   readonly trustedProxies?: () => TrustedProxies;
   /** Logs the causes of invalid responses. Default: no logging. */
@@ -118,6 +124,7 @@ export class InboundRequestHandler implements ExchangeHandler {
   readonly openRequests: OpenRequest[] = [];
   readonly #gate: AccessGate | undefined;
   readonly #foreign: ForeignAdmission | undefined;
+  readonly #guards: InboundGuards | undefined;
   readonly #limiter: InboundLimiter;
   readonly #hiddenProxies: TrustedProxies | undefined;
   #targets: ProgramTargets;
@@ -159,6 +166,15 @@ export class InboundRequestHandler implements ExchangeHandler {
       maxConnectionsPerEndpoint: DEFAULT_MAX_IN_FLIGHT,
     };
     this.#targets = new ProgramTargets(program, program.programHost ?? LOOPBACK, clock);
+    if (gate === undefined || this.#targets.isTcp) return;
+    this.#guards = new InboundGuards(program, gate, options.filters, {
+      passed: (admitted) => this.#limiter.admit(admitted.exchange, admitted),
+      refused: (admitted, response) => this.refuse(admitted.exchange, response, admitted),
+      outdated: (admitted, message) => {
+        this.#release(admitted);
+        this.#rejectUnsent(admitted.exchange, message);
+      },
+    });
   }
 
   /** @param host the address on which the program listens */
@@ -209,7 +225,9 @@ export class InboundRequestHandler implements ExchangeHandler {
   #admitUnlessDrained(admitted: AdmittedRequest, gate: AccessGate): void {
     const { exchange } = admitted;
     if (exchange.caller?.foreign === undefined || this.#foreign?.admit()) {
-      this.#limiter.admit(exchange, admitted);
+      const mayBeGuarded = gate.guardedRules !== undefined || Boolean(exchange.view);
+      if (mayBeGuarded && this.#guards !== undefined) this.#guards.check(admitted);
+      else this.#limiter.admit(exchange, admitted);
       return;
     }
     gate.ended(admitted);
@@ -270,7 +288,10 @@ export class InboundRequestHandler implements ExchangeHandler {
   ): void {
     const tls = this.program.isStandIn ? this.#gate?.backendTls : undefined;
     const target = tls === undefined ? plain : { ...plain, tls };
-    const changes = this.#hiddenProxies && restoreForwardedFor(exchange, this.#hiddenProxies);
+    const restored = this.#hiddenProxies && restoreForwardedFor(exchange, this.#hiddenProxies);
+    let changes = combineMessageChanges(restored, admitted?.changes);
+    if (exchange.hasPublicMark && !isFromGateway(exchange))
+      changes = combineMessageChanges(changes, WITHOUT_INTERNAL_HEADERS);
     const route = { path: admitted?.target ?? exchange.path, strippedPrefix: "", changes };
     exchange.attempt(target, this.limits, route, Number.POSITIVE_INFINITY, request);
   }

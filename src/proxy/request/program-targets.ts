@@ -5,10 +5,10 @@ import { joinHostPort } from "../../shared/core/host-port.ts";
 import { invariant } from "../../shared/core/invariant.ts";
 import { systemNetwork } from "../../shared/network/local-network.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
-import { PUBLIC_REQUEST_HEADER } from "../core/public-request.ts";
 import type { Exchange } from "../exchange.ts";
 import type { InboundInstance } from "../inbound-address.ts";
 import { ADDRESSES_VALID_MS, defaultSourceAddress } from "../source-address.ts";
+import { isFromGateway } from "./internal-headers.ts";
 
 type TargetsByTraffic = Readonly<Record<TrafficKind, AttemptTarget>>;
 
@@ -42,7 +42,7 @@ export class ProgramTargets {
   }
 
   of(exchange: Exchange): AttemptTarget {
-    const isVisitor = !this.isTcp && exchange.header(PUBLIC_REQUEST_HEADER) !== "";
+    const isVisitor = !this.isTcp && isFromGateway(exchange);
     return (isVisitor ? this.#forVisitors : this.#currentForCallers())[exchange.traffic];
   }
 

@@ -24,21 +24,24 @@ import type {
   Exchange,
   ReasonFlag,
   ResponseHeader,
+  RoutedPath,
 } from "../exchange.ts";
 import { isRepeatable } from "../health/core/request-kind.ts";
 import { Attempt } from "../selection/attempt.ts";
-import { Selection, type SelectionContext } from "../selection/selection.ts";
+import { type Choice, Selection, type SelectionContext } from "../selection/selection.ts";
 import type { InvalidResponseLog } from "../telemetry/invalid-responses.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import { mayBeDeadlineMiss } from "../upstream/attempt-verdict.ts";
 import { requestTimeoutOf } from "../upstream/service-settings.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
+import { clientAddressOf, type TrustedProxies } from "./client-address.ts";
 import {
   describeFailedRequest,
   type FailedAttemptEnd,
   failureResponseOf,
   MAX_DESCRIBED_ATTEMPTS,
 } from "./failures.ts";
+import { runsDelegated, withoutForgedHeaders, withView } from "./internal-headers.ts";
 import type { LongBodies } from "./long-bodies.ts";
 import { recordSentRequest, type SentRequestContext } from "./record-sent.ts";
 import type { RequestRouting } from "./request-routing.ts";
@@ -52,6 +55,7 @@ import {
 /** The dependencies that all requests of an agent share. */
 export interface ProxiedRequestContext extends SentRequestContext, SelectionContext<Exchange> {
   readonly clock: Clock;
+  readonly trustedProxies: TrustedProxies;
   readonly longBodies: LongBodies;
   readonly invalidResponses: InvalidResponseLog;
   /** `undefined` if tracing is off. */
@@ -386,6 +390,11 @@ export class ProxiedRequest implements AttemptListener {
     if (choice === "fail") return void this.#failWithoutChoice(selection);
     const { service, load, target } = choice;
     const exchange = this.#exchange;
+    if (this.#routing?.delegated !== undefined && !runsDelegated(choice, this.#routing.delegated))
+      return void this.#failUnsent(
+        service,
+        `the instance ${load.endpoint.id} of ${service.key} does not apply guards, and has started during this request; retry it`,
+      );
     this.#service = service;
     this.#isRepeatedTrial =
       selection.isTrial(choice, nowMs) && selection.retryAttempts > 0 && isRepeatable(exchange);
@@ -398,11 +407,24 @@ export class ProxiedRequest implements AttemptListener {
     }
     this.#attempt = new Attempt(selection, choice, nowMs);
     this.#trace?.attemptBegan(load.endpoint.id, target, nowMs);
-    const route = this.#routing?.decision ??
-      this.#route ?? { path: exchange.path, strippedPrefix: "" };
+    const route = this.#routeWithInternalHeaders(selection, choice);
     // A gateway is a reverse proxy, whose forwarding headers describe the visitor.
     const sent = selection.routeFor(choice, route, this.isPublic ? undefined : exchange);
     exchange.attempt(target, this.#attempt.limits, sent, this.#attemptEndsAtMs - nowMs, this);
+  }
+
+  #routeWithInternalHeaders(
+    { service: { rules } }: Selection<Exchange>,
+    choice: Choice,
+  ): RoutedPath {
+    const exchange = this.#exchange;
+    const routing = this.#routing;
+    const given = routing?.decision ?? this.#route ?? { path: exchange.path, strippedPrefix: "" };
+    const route = withoutForgedHeaders(given, exchange, this.isPublic);
+    if (routing === undefined) return route;
+    const { decision, delegated } = routing;
+    const client = (): string => clientAddressOf(exchange, this.#context.trustedProxies);
+    return withView(route, { request: exchange, decision, rules, choice, delegated, client });
   }
 
   #outcomeOf(end: AttemptEndReason, status: number, nowMs: number): AttemptOutcome {

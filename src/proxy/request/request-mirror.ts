@@ -12,6 +12,8 @@ import type { Exchange, RequestCopy } from "../exchange.ts";
 import { Attempt, type SentRequest } from "../selection/attempt.ts";
 import { Selection, type SelectionContext } from "../selection/selection.ts";
 import { patientLimits } from "../upstream/service-settings.ts";
+import { clientAddressOf, type TrustedProxies } from "./client-address.ts";
+import { withoutForgedHeaders, withView } from "./internal-headers.ts";
 import type { MirrorGuards } from "./mirror-guards.ts";
 import type { RequestRouter } from "./router.ts";
 
@@ -34,22 +36,22 @@ export interface MirrorContext
   extends Pick<SelectionContext<Exchange>, "random" | "pauses" | "ejections"> {
   readonly clock: Clock;
   readonly drops: DropCounter;
+  readonly trustedProxies: TrustedProxies;
 }
 
 /** Mirrors requests to healthy instances of a rule's mirror backend, without retries, and discards the responses. */
 export class RequestMirror {
   readonly #router: RequestRouter<Exchange>;
+  readonly #context: MirrorContext;
   readonly #clock: Clock;
   readonly #guards: MirrorGuards;
   readonly #drops: DropCounter;
   readonly #selections: SelectionContext<SentRequest>;
   #inFlight = 0;
 
-  constructor(
-    router: RequestRouter<Exchange>,
-    { clock, drops, random, pauses, ejections }: MirrorContext,
-    guards: MirrorGuards,
-  ) {
+  constructor(router: RequestRouter<Exchange>, context: MirrorContext, guards: MirrorGuards) {
+    const { clock, drops, random, pauses, ejections } = context;
+    this.#context = context;
     const hashOf = (): number => Math.floor(random() * 2 ** 32);
     this.#selections = { random, pauses, ejections, hashOf, staysLocal: true, isDispensable: true };
     this.#drops = drops;
@@ -117,7 +119,20 @@ export class RequestMirror {
     const changes = combineMessageChanges(decision.changes, MARKED);
     const attempt = new Attempt(selection, choice, startedAtMs);
     this.#inFlight += 1;
-    const route = selection.routeFor(choice, { path, strippedPrefix, changes }, exchange);
+    const isPublic = decision.isPublic === true;
+    // A copy for another service than the original's has passed only that service's guards, and not its rules.
+    const isRouted = service.key === decision.backend.service;
+    const sent = withView(
+      withoutForgedHeaders({ path, strippedPrefix, changes }, exchange, isPublic),
+      {
+        request: exchange,
+        decision: isRouted ? decision : { ...decision, routedPath: undefined },
+        rules: service.rules,
+        choice,
+        client: () => clientAddressOf(exchange, this.#context.trustedProxies),
+      },
+    );
+    const route = selection.routeFor(choice, sent, exchange);
     copy.attempt(
       choice.target,
       patientLimits(service.settings, choice.load.endpoint),

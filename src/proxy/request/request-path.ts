@@ -118,6 +118,8 @@ export class OutboundRequestHandler
   readonly longBodies = new LongBodies();
   readonly caller: () => string;
   readonly origins: RequestOriginResolver;
+  /** `undefined` if this handler applies no filters. */
+  readonly filters: FilterChain | undefined;
   readonly pauses = new EndpointPauses();
   readonly keys = new AffinityKeys(this);
   readonly #table: ServiceLookup;
@@ -146,7 +148,8 @@ export class OutboundRequestHandler
     this.caller = caller;
     const stickyKey = (exchange: Exchange, field: string): string =>
       this.keys.keyOf(exchange, field as HashKeySource);
-    const filters = options.filters && this.#filterChain(options.filters);
+    const filters = options.filters && this.createFilterChain(options.filters);
+    this.filters = filters;
     // Requests made by filters bypass filters, so that a filter cannot wait for itself.
     const appliesFilters = filters && (({ isOwn }: Exchange) => isOwn !== true);
     const takesCookies = ({ traffic, isOwn }: Exchange): boolean => traffic === "http" && !isOwn;
@@ -333,7 +336,8 @@ export class OutboundRequestHandler
     else this.#ruled.start({ request, exchange, route, called, refusal, isPreflight }, nowMs);
   }
 
-  #filterChain({ deps, ...rest }: FilterOptions): FilterChain {
+  /** Creates filters whose own requests go through this handler. */
+  createFilterChain({ deps, ...rest }: FilterOptions): FilterChain {
     const call: FilterRuntime["call"] = (to, own) =>
       new Promise((resolve) => {
         const exchange = deps.exchangeFor(own, resolve);

@@ -5,7 +5,7 @@ import { failoverSubset } from "../../routing/core/failover-subset.ts";
 import { isInSubset } from "../../routing/core/label-subset.ts";
 import { combineMessageChanges, type MessageChanges } from "../../routing/core/message-changes.ts";
 import type { RoutedTarget } from "../../routing/core/rule-choice.ts";
-import type { ServiceRules } from "../../routing/core/service-rules.ts";
+import type { AppliedFilter, ServiceRules } from "../../routing/core/service-rules.ts";
 import { type Backend, isSelectedByRoute } from "../../routing/core/split.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { OutboundRequest } from "../health/core/request-kind.ts";
@@ -21,6 +21,8 @@ export class RequestRouting<Request extends OutboundRequest> implements RoutingQ
   readonly rules: ServiceRules;
   readonly request: Request;
   readonly target: RoutedTarget | undefined;
+  /** The filters that this process has skipped, because the instance's listener runs them. */
+  delegated: readonly AppliedFilter[] | undefined;
   readonly #router: RequestRouter<Request>;
   #passedOver: Backend | undefined;
   #decidedAtMs: number;

@@ -1,4 +1,5 @@
 import type { ServiceMatch } from "../../routing/core/match.ts";
+import { delegableFilters } from "../../routing/core/request-view.ts";
 import type { AppliedFilter } from "../../routing/core/service-rules.ts";
 import type { NamedService } from "../../routing/core/upstream.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
@@ -9,7 +10,6 @@ import { FilterContext } from "../filters/filter.ts";
 import type { FilterChain } from "../filters/filter-chain.ts";
 import type { RequestOriginResolver } from "../limits/service-limits.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
-import type { TrustedProxies } from "./client-address.ts";
 import { filtersWithDefaultBuffer } from "./edge-filters.ts";
 import { MirrorGuards } from "./mirror-guards.ts";
 import type { ProxiedRequest } from "./proxied-request.ts";
@@ -32,7 +32,6 @@ export interface ServiceRequest {
 
 /** Shared by all requests of a process. */
 export interface RuleApplierContext extends MirrorContext {
-  readonly trustedProxies: TrustedProxies;
   readonly origins: RequestOriginResolver;
   /** Waits for a service's endpoints and calls `start`. Fails the request on timeout. */
   wait(request: ProxiedRequest, named: NamedService, start: () => void): void;
@@ -113,7 +112,10 @@ export class RuleApplier {
     const { changes, backend } = routing.decision;
     const filterContext = new FilterContext(exchange, trustedProxies, changes?.response?.added);
     const isClosed = isRefused || backend.why !== undefined;
-    this.#filters?.run(filters, filterContext, isClosed, (verdict) => {
+    const delegated = isClosed ? undefined : filtersForInstance(routing, filters);
+    routing.delegated = delegated;
+    const own = delegated ? filters.filter((use) => !delegated.includes(use)) : filters;
+    this.#filters?.run(own, filterContext, isClosed, (verdict) => {
       const nowMs = clock.nowMs();
       const { claims } = filterContext;
       const limited =
@@ -174,6 +176,17 @@ export class RuleApplier {
     if (refusal !== undefined) request.respond(refusal);
     return refusal === undefined;
   }
+}
+
+/** Returns the filters that only the instance needs to run, if every instance that the request can reach does so. */
+function filtersForInstance(
+  { service, request, decision }: RequestRouting<Exchange>,
+  filters: readonly AppliedFilter[],
+): readonly AppliedFilter[] | undefined {
+  if (service?.rules === undefined || service.standby !== undefined) return undefined;
+  if (!filters.some(({ field }) => field === "externalAuth")) return undefined;
+  const delegable = delegableFilters(service.rules, request, decision);
+  return delegable.length > 0 && service.enforcesGuards ? delegable : undefined;
 }
 
 /** Rejects a request that exceeds a limit, or that arrived on a public port and matches no rule. */

@@ -1,5 +1,6 @@
 import type { LoadReport } from "../../balancing/core/load-report.ts";
 import type { RoutingDecision } from "../../routing/core/decide.ts";
+import type { MessageChanges } from "../../routing/core/message-changes.ts";
 import type { RouteRequest } from "../../routing/core/request-match.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { Address } from "../../shared/core/instance.ts";
@@ -52,6 +53,8 @@ export interface CallRequest extends Pick<RouteRequest, "header" | "host"> {
 /** What a routing rule requires of a call's next attempt. */
 export interface CallRoute {
   readonly decision: RoutingDecision;
+  /** The decision's changes, and the headers for the endpoint of the latest pick. */
+  readonly changes: MessageChanges | undefined;
   drawFault(): { readonly delayMs: number; readonly status: number } | undefined;
   injected(outcome: AttemptOutcome, delayMs: number): void;
 }

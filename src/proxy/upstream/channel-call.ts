@@ -5,6 +5,7 @@ import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { RequestResult } from "../../shared/core/request-outcome.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { outcomeOfHttpStatus } from "../core/outcome.ts";
+import { withView } from "../request/internal-headers.ts";
 import { RequestRouting } from "../request/request-routing.ts";
 import type { RequestRouter } from "../request/router.ts";
 import { Attempt, type SentRequest } from "../selection/attempt.ts";
@@ -57,8 +58,12 @@ export class BalancedCall implements ChannelCall {
     if (routing === undefined) return undefined;
     const { decision } = routing;
     const { fault, attemptTimeoutMs = Number.POSITIVE_INFINITY } = decision.handling;
+    const [request, choice, rules] = [this.#request, this.#latest, this.#selection?.service.rules];
+    const sent =
+      choice && withView(decision, { request, decision, rules, choice, client: () => "" });
     return {
       decision,
+      changes: (sent ?? decision).changes,
       drawFault: () => fault && drawFault(fault, attemptTimeoutMs, this.#context.random),
       injected: (outcome: AttemptOutcome, delayMs: number) => routing.count(outcome, delayMs),
     };

@@ -9,6 +9,7 @@ import { isInSubset, type LabelSubset } from "../../routing/core/label-subset.ts
 import type { TrafficKind } from "../../routing/core/port-choice.ts";
 import type { RolloutSessionDrain } from "../../routing/core/replaced-sessions.ts";
 import type { ServiceRules } from "../../routing/core/service-rules.ts";
+import { enforcesGuards } from "../../shared/core/agent-labels.ts";
 import type { AttemptOutcome } from "../../shared/core/attempt-outcome.ts";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
 import { canTakeOver, type Endpoint } from "../../shared/core/endpoint.ts";
@@ -110,6 +111,7 @@ export class UpstreamService {
   readonly #sockets: AllowedSockets;
   readonly #scores = new EndpointScorer();
   #forbidden: Endpoint | undefined;
+  #enforcesGuards: boolean | undefined;
   #deferred: DeferredChanges | undefined;
   readonly #idleListeners: ((endpoint: Endpoint) => void)[] = [];
 
@@ -197,6 +199,13 @@ export class UpstreamService {
     return this.#forbidden;
   }
 
+  /** Whether the service has instances, and all of them apply its guards themselves. */
+  get enforcesGuards(): boolean {
+    this.#enforcesGuards ??=
+      this.#byId.size > 0 && [...this.loads].every(({ endpoint }) => enforcesGuards(endpoint));
+    return this.#enforcesGuards;
+  }
+
   allows(endpoint: Endpoint): boolean {
     const { transport } = this;
     if (transport.refuses(endpoint) || transport.whyImportRefused(endpoint) !== undefined)
@@ -213,6 +222,7 @@ export class UpstreamService {
 
   /** Each id may occur only once. */
   update(endpoints: readonly Endpoint[]): void {
+    this.#enforcesGuards = undefined;
     // Most endpoints keep their order and stay in place in the Map. The rest are removed and appended again.
     const former = new Map<string, EndpointLoad>();
     let next = 0;
@@ -236,6 +246,7 @@ export class UpstreamService {
 
   /** Applies a delta. In a large service, its cost does not depend on the other endpoints; see `DeferredChanges`. */
   change(changes: readonly EndpointChange[]): void {
+    this.#enforcesGuards = undefined;
     const deferred = this.#deferred ?? new DeferredChanges();
     for (const change of changes) {
       const { id, current } = change;

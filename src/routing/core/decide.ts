@@ -37,6 +37,8 @@ export interface RoutingContext<Request> extends RuleChoiceContext<Request>, Bac
 export interface RoutingDecision extends RoutedTarget {
   readonly rules: ServiceRules;
   readonly rule: CompiledRule;
+  /** The path by which `rule` was chosen; `undefined` if only the Route's top-level backends apply. */
+  readonly routedPath: string | undefined;
   readonly backend: Backend;
   /** The key by which the split chose the backend; `""` if the choice was random. */
   readonly stickyKey: string;
@@ -222,6 +224,7 @@ function decideOne<Request extends RouteRequest>(
     changes: handling.changes,
     rules,
     rule,
+    routedPath: target?.path,
     backend: rules.whole,
     stickyKey: key,
     port: rules.whole.port,

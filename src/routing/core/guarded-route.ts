@@ -1,4 +1,4 @@
-import type { CorsSpec } from "./filter-spec.ts";
+import type { CorsSpec, ExternalAuthSpec, FilterSpecs, JwtSpec } from "./filter-spec.ts";
 import { withPortableRegexes } from "./foreign-syntax.ts";
 import { guardsAsFailingRules, unavailableRule } from "./guards-as-rules.ts";
 import { FILTER_FIELDS, mandatoryFiltersOf } from "./route-fields.ts";
@@ -80,16 +80,43 @@ export function headerNameSpellings(name: string): string[] {
   );
 }
 
+/** Returns the request headers in which filters pass a verified identity. */
+export function headersSetBy({ jwt, externalAuth }: FilterSpecs): string[] {
+  return [
+    ...[jwt, ...(jwt?.otherIssuers ?? [])].flatMap((one) => Object.keys(one?.claimHeaders ?? {})),
+    ...(externalAuth?.allowedResponseHeaders ?? []),
+  ];
+}
+
+/** Returns the request headers that select a rule, or that an access filter reads. The names are in lower case. */
+export function judgedHeadersOf({ rules = [], guards = [] }: RouteSpec): string[] {
+  const matched = rules.flatMap(({ matches = [] }) =>
+    matches.flatMap(({ headers = {} }) => Object.keys(headers)),
+  );
+  const read = [...guards, ...rules].flatMap(({ jwt, externalAuth }) => [
+    ...(jwt ? [tokenHeaderOf(jwt)] : []),
+    ...(externalAuth ? headersSentTo(externalAuth) : []),
+  ]);
+  return [...new Set([...matched, ...read].map((name) => name.toLowerCase()))];
+}
+
+function tokenHeaderOf({ from = "header:authorization" }: JwtSpec): string {
+  return from.startsWith("cookie:") ? "cookie" : from.slice("header:".length);
+}
+
+/** Returns the client's headers that an authentication service receives. `accept` lets it tell browsers from scripts. */
+export function headersSentTo({ allowedHeaders = [] }: ExternalAuthSpec): string[] {
+  const allowed = allowedHeaders.map((name) => name.toLowerCase());
+  return [...new Set([...CREDENTIALS, "accept", ...allowed])];
+}
+
 /**
  * Returns the request header changes for all rules. Every rule strips the headers that any guard sets, because an
  * unguarded rule may share the backend.
  */
 export function commonRequestHeaders(route: RouteSpec): HeaderSpec | undefined {
   const { requestHeaders, rules = [], guards = [] } = route;
-  const names = [...guards, ...rules].flatMap(({ jwt, externalAuth }) => [
-    ...[jwt, ...(jwt?.otherIssuers ?? [])].flatMap((one) => Object.keys(one?.claimHeaders ?? {})),
-    ...(externalAuth?.allowedResponseHeaders ?? []),
-  ]);
+  const names = [...guards, ...rules].flatMap(headersSetBy);
   const vouched = [...new Set(names)].flatMap(headerNameSpellings);
   return withRemovedHeaders(
     requestHeaders,

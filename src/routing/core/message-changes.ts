@@ -37,6 +37,10 @@ export function compileHeaderChanges(spec: HeaderSpec | undefined): HeaderChange
   );
 }
 
+export function requestChanges(request: HeaderChanges): MessageChanges {
+  return { host: undefined, request, response: undefined };
+}
+
 /** Combines the changes of two rules. Requests get `first` and then `second`; responses get the reverse order. */
 export function combineMessageChanges(
   first: MessageChanges | undefined,

@@ -2,7 +2,7 @@ import type { ServiceKey } from "../../shared/core/names.ts";
 import { compileErrorPages, type ErrorPageLookup } from "./error-pages.ts";
 import type { InjectedFault } from "./fault.ts";
 import type { FilterField, FilterSpecs } from "./filter-spec.ts";
-import { commonRequestHeaders, hasGuards } from "./guarded-route.ts";
+import { commonRequestHeaders, hasGuards, judgedHeadersOf } from "./guarded-route.ts";
 import { type LabelSubset, labelsText } from "./label-subset.ts";
 import { compileGuardScope, type GuardScope } from "./locations.ts";
 import { MatchIndex } from "./match-index.ts";
@@ -99,6 +99,8 @@ export interface ServiceRules {
   readonly isGuarded: boolean;
   /** Removes the request headers in which the Route's filters pass a verified identity, so clients cannot forge them. */
   readonly identityHeaderRemoval: MessageChanges | undefined;
+  /** The request headers on which the choice of a rule, or the verdict of an access filter, depends. */
+  readonly judgedHeaders: readonly string[];
   readonly errorPages: ErrorPageLookup | undefined;
   readonly hasFilters: boolean;
   /** The headers for responses that the caller generates itself. */
@@ -192,6 +194,7 @@ export function compileRules(
     ruleGuards: ruleGuardsOf(rules, service, readers),
     isGuarded: hasGuards(route),
     identityHeaderRemoval: identityHeaderRemovalOf(route),
+    judgedHeaders: judgedHeadersOf(route),
     errorPages: route.errorPages && compileErrorPages(route.errorPages, service, readers),
     hasFilters: [fallback, ...rules].some(({ handling }) => handling.filters !== undefined),
     ownHeaders: common.response?.added,

@@ -2,7 +2,7 @@
  * Labels with which an agent describes its application. They are stored as metadata, which replicas and files of every
  * release preserve and older agents ignore.
  */
-import type { Metadata } from "./instance.ts";
+import type { Metadata, Port } from "./instance.ts";
 import { speaksMeshTls } from "./mesh-tls.ts";
 import { checkMetadata } from "./validate-metadata.ts";
 
@@ -26,8 +26,10 @@ export const NOT_HTTP_LABEL = "weir-not-http";
 export const ACCESS_LABEL = "weir-access";
 export const ACCESS_ENFORCED = "enforced";
 
-/** Marks an inbound listener that applies the guards of its service's Route. Its value is `ACCESS_ENFORCED`. */
+/** Marks inbound listeners that apply the guards of their service's Route: `ACCESS_ENFORCED`, or `GUARDS_HTTP_ONLY`. */
 export const GUARDS_LABEL = "weir-guards";
+/** The instance has a `tcp` port. Its listener sees no requests there, so callers can skip the guards on that port. */
+export const GUARDS_HTTP_ONLY = "http-only";
 
 /** Marks an inbound listener that stands in for another host, and applies a `BackendTls` to that hop. */
 export const STAND_IN_LABEL = "weir-stand-in";
@@ -62,4 +64,13 @@ export function enforcesAccess({ metadata }: { readonly metadata: Metadata }): b
 
 export function enforcesGuards({ metadata }: { readonly metadata: Metadata }): boolean {
   return metadata.get(GUARDS_LABEL) === ACCESS_ENFORCED;
+}
+
+/** Whether the listener of one port applies guards. */
+export function appliesGuardsAt(
+  instance: { readonly metadata: Metadata; readonly ports: readonly Port[] },
+  portName: string | undefined,
+): boolean {
+  if (instance.metadata.get(GUARDS_LABEL) !== GUARDS_HTTP_ONLY) return enforcesGuards(instance);
+  return instance.ports.some(({ name, protocol }) => name === portName && protocol !== "tcp");
 }

@@ -1,9 +1,17 @@
 import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { get } from "node:https";
 import { expect, test, vi } from "vitest";
 import { openJoinedIdentity } from "../../../src/identity/joined-identity.ts";
 import { identityInCertificate } from "../../../src/identity/tls/peer-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
+import {
+  aSigningKey,
+  bearerHeader,
+  JWT_AUDIENCE,
+  JWT_ISSUER,
+} from "../../support/identity/token-issuer.ts";
 import { spiffeIdOf } from "../../support/mesh/joined-mesh.ts";
 import { aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
@@ -42,6 +50,57 @@ test("a program that uses the library serves and sends requests with its own ide
   await registration.close();
   await expect(sendRequestTo({ port: inbound })).rejects.toThrow("ECONNREFUSED");
   await expect(web.register({ service: "orders", port })).rejects.toThrow("no certificate for");
+}, 60_000);
+
+test("the library's inbound port applies guards, and its calls explain a rewrite but pass on no gateway's mark", async () => {
+  const { cluster, web, orders, identities } = await joinedLibraries();
+  const key = await aSigningKey("one");
+  const keys = await aServer((_, response) => response.end(JSON.stringify({ keys: [key.jwk] })));
+  const { port } = await aServer(echoRequestAsJson);
+  await orders.register({
+    service: "orders",
+    id: "keys",
+    port: keys.port,
+    metadata: { a: "keys" },
+  });
+  const { local } = await orders.register({ service: "orders", port, metadata: { a: "app" } });
+  const under = (prefix: string) => [{ path: { prefix } }];
+  const jwt = { issuer: JWT_ISSUER, audiences: [JWT_AUDIENCE], jwksUri: "http://orders.weir/keys" };
+  const spec = JSON.stringify({
+    guards: [{ except: [...under("/docs"), ...under("/keys")], jwt }],
+    rules: [
+      {
+        matches: under("/docs"),
+        rewrite: { prefix: "/files" },
+        backends: [{ subset: { a: "app" } }],
+      },
+      { matches: under("/keys"), backends: [{ subset: { a: "keys" } }] },
+    ],
+  });
+  const name = { kind: "Route", namespace: "default", name: "orders" };
+  const resources = [{ name, spec, etag: "", revision: 0n, changedAt: undefined, changedBy: "" }];
+  await cluster
+    .api()
+    .resources.applyResources({ resources, validateOnly: false, requestId: "", sources: [] });
+  const direct = async (headers: Record<string, string> = {}): Promise<number | undefined> => {
+    const options = {
+      ...identities[0].svids()[0],
+      rejectUnauthorized: false,
+      agent: false,
+      headers,
+    };
+    const url = `https://127.0.0.1:${local.instance.ports[0]?.port}/files/a`;
+    const [response] = await once(get(url, options), "response");
+    return response.resume().statusCode;
+  };
+  await waitUntil("the guard applies", async () => (await direct()) === 401);
+  expect(await direct(bearerHeader(await key.sign()))).toBe(200);
+  const { headers } = await waitUntil("the caller has the Route", async () => {
+    const marked = { headers: { "x-weir-public": "1" } };
+    const text = await (await web.fetch("http://orders.weir/docs/a", marked)).text();
+    return text.includes('"url":"/files/a"') && JSON.parse(text);
+  });
+  expect(Object.keys(headers).filter((one) => one.includes("weir"))).toEqual(["x-weir-caller"]);
 }, 60_000);
 
 test.each(["grpc", "http1"] as const)(

@@ -55,6 +55,8 @@ export interface SampleRequest {
   readonly path: string;
   readonly method?: string;
   readonly v?: string;
+  /** The value of the header. Default: `v`. */
+  readonly header?: string;
 }
 
 const PATHS = "/ /a /a/ /A /A/b /a;x /ab /a/b /a/b/c /a/7 /b /b/7 /a/x.js /x.js".split(" ");
@@ -83,10 +85,10 @@ export function compileRouteSpec(route: RouteSpec): ServiceRules {
 /** Returns a gateway's routing decision, or a plain client's if `appliesFilters` is false. */
 export function routeDecisionFor(
   rules: ServiceRules,
-  { host, path, method = "GET", v = "" }: SampleRequest,
+  { host, path, method = "GET", v = "", header = v }: SampleRequest,
   appliesFilters = true,
 ): RoutingDecision {
-  const request = { host, method, header: (name: string): string => (name === "v" ? v : "") };
+  const request = { host, method, header: (name: string): string => (name === "v" ? header : "") };
   return decideRoute(
     rules,
     request,

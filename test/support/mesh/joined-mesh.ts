@@ -91,8 +91,16 @@ export async function aMeshWithIdentities() {
     };
   }
 
+  /** Stores a resource, without waiting for any agent. */
+  function store(kind: string, spec: object, name: string) {
+    const key = resourceKey(kind, `default/${name}` as ServiceKey);
+    const change = { key, changedBy: "test", changeId: crypto.randomUUID(), expected: "" };
+    return plane.resources.store.write({ ...change, spec: JSON.stringify(spec) });
+  }
+
   return {
     plane,
+    store,
     address: server.address,
     stop,
     agent,
@@ -105,12 +113,7 @@ export async function aMeshWithIdentities() {
       ),
     /** Stores a resource of `orders`, and waits until all started agents have received it. */
     async apply(kind: string, spec: object, { name = "orders" } = {}) {
-      const key = resourceKey(kind, `default/${name}` as ServiceKey);
-      const change = { key, changedBy: "test", changeId: crypto.randomUUID(), expected: "" };
-      const { revision } = await plane.resources.store.write({
-        ...change,
-        spec: JSON.stringify(spec),
-      });
+      const { revision } = await store(kind, spec, name);
       for (const admin of admins) {
         await waitUntil("the resource", async () => {
           const { resources } = JSON.parse(await pageOf(admin, "/resources"));

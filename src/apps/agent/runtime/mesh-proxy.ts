@@ -125,6 +125,7 @@ export class MeshProxy {
       tracing,
       log,
       limitsOf,
+      filters: path.filters,
       trustedProxies: () => path.trustedProxies,
     };
     this.instances = new LocalInstances(this.plane, () => this.#config, pathOptions, deps);

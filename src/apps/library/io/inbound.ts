@@ -1,4 +1,6 @@
 import type { MeshIdentity } from "../../../identity/mesh-identity.ts";
+import type { FilterDependencies } from "../../../proxy/filters/filter-dependencies.ts";
+import { createFilterDependencies } from "../../../proxy/filters/system-dependencies.ts";
 import type {
   InboundListenerSpec,
   RunningInboundListeners,
@@ -10,6 +12,15 @@ import type { OpenListener } from "../../../shared/listener/listener.ts";
 
 /** How long idle connections stay open at shutdown. Short, because callers do not reuse connections after a drain. */
 const IDLE_GRACE_MS = 100;
+
+/** Opens the connection pools and the other dependencies with which inbound listeners apply guards. */
+export function openFilters(
+  identity: MeshIdentity,
+  stateDir: string,
+): { readonly pools: EndpointPools; readonly deps: FilterDependencies } {
+  const pools = new EndpointPools(identity);
+  return { pools, deps: createFilterDependencies(pools, stateDir) };
+}
 
 /**
  * Opens an instance's inbound ports in this process, as a sidecar agent would.

@@ -1,12 +1,10 @@
 import type { MeshIdentity } from "../../../../identity/mesh-identity.ts";
 import { createHandshakeProber } from "../../../../identity/tls/handshake-prober.ts";
-import { openBodyFile } from "../../../../proxy/buffering/body-file.ts";
-import type { FilterDependencies } from "../../../../proxy/filters/filter-dependencies.ts";
+import { createFilterDependencies } from "../../../../proxy/filters/system-dependencies.ts";
 import type { InboundListenerSpec } from "../../../../proxy/inbound-listener-spec.ts";
 import type { ConnectionPermits } from "../../../../proxy/relay/connection-permits.ts";
 import { EndpointPools } from "../../../../proxy/relay/endpoint-pools.ts";
 import { openInboundListener } from "../../../../proxy/relay/inbound-listener.ts";
-import { createInternalExchange } from "../../../../proxy/relay/own-exchange.ts";
 import { createTunnelProber } from "../../../../proxy/tcp/tunnel-prober.ts";
 import type { AdmissionQueues } from "../../../../shared/listener/admission.ts";
 import type { BindOptions } from "../../../../shared/listener/listener.ts";
@@ -57,28 +55,9 @@ export async function openRequestDependencies(
     tunnelProber: createTunnelProber(pools.tls),
     retirePool: pools.retire.bind(pools),
     cutPool: pools.cut.bind(pools),
-    filters: filterDependencies(pools, settings.stateDir),
+    filters: createFilterDependencies(pools, settings.stateDir),
     processStats: () => processStats(admission),
     whyNotHttp: detectNonHttp,
-  };
-}
-
-function filterDependencies(pools: EndpointPools, stateDir: string): FilterDependencies {
-  return {
-    exchangeFor: (call, done) => createInternalExchange(pools, call, done),
-    openBodyFile: () => openBodyFile(stateDir),
-    async tokenTools() {
-      const [
-        { parseVerifyingKeys: keysOf },
-        { downloadUrl: download },
-        { createKeySetFileCache: keySetFiles },
-      ] = await Promise.all([
-        import("../../../../proxy/filters/verifying-keys.ts"),
-        import("../../../../proxy/filters/download.ts"),
-        import("../../../../proxy/filters/key-set-files.ts"),
-      ]);
-      return { keysOf, download, ...keySetFiles(stateDir) };
-    },
   };
 }
 

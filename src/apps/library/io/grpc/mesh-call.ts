@@ -10,6 +10,7 @@ import {
 } from "../../../../balancing/binary-orca-report.ts";
 import { httpStatusOfGrpcCode } from "../../../../proxy/core/grpc-status.ts";
 import type { AttemptEndReason } from "../../../../proxy/core/outcome.ts";
+import { PUBLIC_REQUEST_HEADER, VIEW_HEADER } from "../../../../proxy/core/public-request.ts";
 import { REFUSED_STREAM } from "../../../../proxy/http2/frames.ts";
 import type {
   CallAttempt,
@@ -122,6 +123,9 @@ export class MeshCall implements experimental.PickResult {
     observed.createCall = (metadata, host, method, listener, callNumber) => {
       const ruled = this.#ruled;
       if (ruled?.isSent === false) return ruled.abort(listener, callNumber);
+      // A program may pass on the metadata of the call that it serves.
+      metadata.remove(PUBLIC_REQUEST_HEADER);
+      metadata.remove(VIEW_HEADER);
       const given = [
         metadata,
         this.#endpoint.authority ?? host,

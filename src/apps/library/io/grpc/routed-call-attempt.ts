@@ -42,7 +42,8 @@ export class RoutedCallAttempt {
   }
 
   start(create: CreateCall, ...[metadata, host, , listener, number]: Parameters<CreateCall>): Call {
-    const { path, changes, handling } = this.#route.decision;
+    const { changes, decision } = this.#route;
+    const { path, handling } = decision;
     change(metadata, changes?.request);
     let cancelTimeout: (() => void) | undefined;
     let hasHead = false;

@@ -9,6 +9,7 @@ import {
   readOrcaReport,
 } from "../../../../balancing/core/orca-report.ts";
 import type { AttemptEndReason } from "../../../../proxy/core/outcome.ts";
+import { PUBLIC_REQUEST_HEADER, VIEW_HEADER } from "../../../../proxy/core/public-request.ts";
 import type {
   AddedHeader,
   AttemptLimits,
@@ -148,6 +149,14 @@ export class DispatchExchange implements Exchange, Handler, Controller {
 
   header(name: string): string {
     return headerValue(this.#options.headers, name);
+  }
+
+  get hasPublicMark(): boolean {
+    return this.header(PUBLIC_REQUEST_HEADER) !== "";
+  }
+
+  get view(): string {
+    return this.header(VIEW_HEADER);
   }
 
   /** Never called, because the library ignores the `maxBody` filter. */
