@@ -165,6 +165,7 @@ const TO_APP = { backends: [{ service: "app" }] };
 const OFFICE = { name: "office", matches: [ADMIN], networks };
 const SHOP = { name: "shop", matches: [{ host: "shop.test" }] };
 const V1 = { name: "v1", matches: under("/v1"), rewrite: { prefix: "/" }, ...TO_APP };
+const V1_REGEX = { ...V1, matches: [{ path: { regex: "/v1/(.*)" } }], rewrite: { path: "/$1" } };
 
 function aRouteStore() {
   const { resources } = aControlPlane(new FakeClock()).access;
@@ -196,6 +197,12 @@ test.each<[string, RouteSpec, string]>([
     "rule v1 reaches /admin of its backend without the filters of office, for example GET any.example/v1/admin",
   ],
   ["a rewrite, despite a guard", { guards: [OFFICE], rules: [TO_APP, V1] }, "/v1/admin"],
+  ["a regex rewrite", { guards: [OFFICE], rules: [TO_APP, V1_REGEX] }, "any.example/v1/admin"],
+  [
+    "a rewrite, despite a fixed 403",
+    { rules: [{ matches: [ADMIN], response: { status: 403 } }, TO_APP, V1] },
+    "rule v1 reaches /admin",
+  ],
   [
     "the path that a guarded one is rewritten to",
     { guards: [{ jwt }, { matches: under("/v1/admin"), networks }], rules: [TO_APP, V1] },
@@ -232,6 +239,16 @@ test.each<[string, RouteSpec]>([
   [
     "a rewrite for another backend",
     { guards: [OFFICE], rules: [{ backends: [{ service: "web" }] }, V1] },
+  ],
+  [
+    "a regex rewrite to other pages",
+    { guards: [OFFICE], rules: [TO_APP, { ...V1_REGEX, rewrite: { path: "/api/$1" } }] },
+  ],
+  ["a rewrite beside a fixed page", { rules: [{ matches: [ADMIN], response: {} }, TO_APP, V1] }],
+  ["a rewrite beside a 404 for all other paths", { rules: [{ response: { status: 404 } }, V1] }],
+  [
+    "a fixed 404 for a path that no other rule serves",
+    { rules: [{ matches: [ADMIN], response: { status: 404 } }, V1] },
   ],
   ["a rewrite that the guard sees", { guards: [OFFICE], rules: [{ ...V1, backends: undefined }] }],
   ["a rewrite with a filter of its own", { guards: [OFFICE], rules: [TO_APP, { ...V1, jwt }] }],

@@ -1,5 +1,6 @@
-/** Finds the rules that reach a restricted path of a backend under another path, because of a prefix rewrite. */
+/** Finds the rules that reach a restricted path of a backend under another path, because of a rewrite. */
 import { guardsAfterRewrites } from "../../../../routing/core/guard-checks.ts";
+import { MatchIndex } from "../../../../routing/core/match-index.ts";
 import {
   type CompiledMatch,
   commonHost,
@@ -23,20 +24,31 @@ const INCOMPLETE = "the Route has too many rules to check whether a rewrite open
 interface Passage {
   readonly request: ExampleRequest;
   readonly rule: CompiledRule;
+  /** The rule whose backends have the page. It differs from `rule` if that hides the page behind a fixed error. */
+  readonly owner: CompiledRule;
   /** The path that the backend receives, without the query. */
   readonly path: string;
   readonly guards: readonly Guard[];
 }
 
+/** A match whose rule replaces the path prefix `from` with `to`. Neither ends with a slash. */
+interface Entrance {
+  readonly match: CompiledMatch<CompiledRule>;
+  readonly from: string;
+  readonly to: string;
+}
+
 /** Describes each rule that leads to a restricted page without its restriction, with an example request. */
 export function rewriteBypasses(rules: ServiceRules): string[] {
-  if (rules.rules.every(({ spec }) => spec.rewrite?.prefix === undefined)) return [];
-  const entrances = rules.normalIndex.matches.filter(({ pathKind }) => pathKind === "prefix");
+  const { matches } = rules.normalIndex;
+  const entrances = matches.flatMap((match) => entranceOf(match) ?? []);
+  if (entrances.every(({ from, to }) => from === to)) return [];
+  const forwarding = new MatchIndex(matches.filter(({ target }) => !target.spec.response));
   const lines = new Map<CompiledRule, string>();
   let [comparedCount, triedCount] = [0, 0];
   for (const place of restrictedPlaces(rules)) {
     const request = exampleRequestsFor(place, place)[0];
-    const direct = request && passageOf(rules, request);
+    const direct = request && behindFixedError(passageOf(rules, request), forwarding);
     if (direct === undefined) continue;
     const entries = entrances.flatMap((entrance) => entryTo(direct, place, entrance) ?? []);
     for (const other of entries.flatMap((entry) => passageOf(rules, entry) ?? [])) {
@@ -53,7 +65,7 @@ export function rewriteBypasses(rules: ServiceRules): string[] {
 
 /** @returns `undefined` unless `other` reaches the same page as `direct` with fewer restrictions */
 function describe(direct: Passage, other: Passage): string | undefined {
-  const isSamePage = other.path === direct.path && shareBackend(direct.rule, other.rule);
+  const isSamePage = other.path === direct.path && shareBackend(direct.owner, other.rule);
   const lost = isSamePage ? lostRestrictions(direct, other) : [];
   if (lost.length === 0) return undefined;
   return `rule ${other.rule.name} reaches ${direct.path} of its backend without the filters of ${lost.join(" and ")}, for example ${other.request.text}`;
@@ -75,7 +87,34 @@ function passageOf(rules: ServiceRules, request: ExampleRequest): Passage | unde
   const rule = choice.match?.target ?? rules.fallback;
   if (choice.isAmbiguous || rule.spec.redirect !== undefined) return undefined;
   const guards = guardsAfterRewrites(rules, request, choice, request.path, undefined, rule, caller);
-  return { request, rule, path: withoutQuery(choice.path), guards };
+  return { request, rule, owner: rule, path: withoutQuery(choice.path), guards };
+}
+
+/** A fixed error hides the page that the next rule would serve. */
+function behindFixedError(
+  passage: Passage | undefined,
+  forwarding: ServiceRules["index"],
+): Passage | undefined {
+  if (passage === undefined || (passage.rule.spec.response?.status ?? 0) < 400) return passage;
+  const { request } = passage;
+  const owner = forwarding.find(request, request.path, () => request.caller)?.target;
+  const keepsPath =
+    owner &&
+    (owner.spec.rewrite?.prefix ?? owner.spec.rewrite?.path ?? owner.spec.redirect) === undefined;
+  return keepsPath ? { ...passage, owner } : passage;
+}
+
+/** A literal prefix, and one group that captures the rest of the path. */
+const PREFIX_REGEX = /^\^?((?:\/[\w-]+)*)(?:\/\(\.[*+]\)|\(\/\.[*+]\))\$?$/;
+const PREFIX_TEMPLATE = /^([^$]*?)\/?\$1$/;
+
+function entranceOf(match: CompiledMatch<CompiledRule>): Entrance | undefined {
+  const { path, prefix } = match.target.spec.rewrite ?? {};
+  if (match.pathKind === "prefix" && path === undefined)
+    return { match, from: match.path, to: prefix?.replace(/\/+$/, "") ?? match.path };
+  if (match.pathKind !== "regex") return undefined;
+  const [from, to] = [PREFIX_REGEX.exec(match.path)?.[1], PREFIX_TEMPLATE.exec(path ?? "")?.[1]];
+  return from === undefined || to === undefined ? undefined : { match, from, to };
 }
 
 /**
@@ -85,21 +124,21 @@ function passageOf(rules: ServiceRules, request: ExampleRequest): Passage | unde
 function entryTo(
   direct: Passage,
   place: CompiledMatch<unknown>,
-  entrance: CompiledMatch<CompiledRule>,
+  { match: entrance, from, to: prefix }: Entrance,
 ): ExampleRequest | undefined {
-  const { rewrite } = entrance.target.spec;
-  const prefix = rewrite?.prefix?.replace(/\/+$/, "") ?? entrance.path;
   if (!direct.path.startsWith(`${prefix}/`) || direct.path === `${prefix}/`) return undefined;
-  const path = entrance.path + direct.path.slice(prefix.length);
+  const path = from + direct.path.slice(prefix.length);
   if (
     path === withoutQuery(direct.request.path) ||
-    rewrite?.path !== undefined ||
     commonHost(place.host, entrance.host) === undefined ||
-    !shareBackend(direct.rule, entrance.target)
+    !shareBackend(direct.owner, entrance.target)
   )
     return undefined;
   const anywhere = { ...place, pathKind: "prefix", path: "", pattern: undefined } as const;
-  return exampleRequestsFor({ ...entrance, pathKind: "exact", path }, anywhere)[0];
+  return exampleRequestsFor(
+    { ...entrance, pathKind: "exact", path, pattern: undefined },
+    anywhere,
+  )[0];
 }
 
 function shareBackend(one: CompiledRule, other: CompiledRule): boolean {
