@@ -52,7 +52,11 @@ export async function openInboundListener(
       ...port,
       ...meshTlsListenOptions(mesh, admission, {}),
     });
-    return { address, stop: (...times) => listener.stop(...times) };
+    return {
+      address,
+      stop: (...times) => listener.stop(...times),
+      drainPlainCallers: () => listener.drainPlainCallers(),
+    };
   }
   const options = {
     errorCode: "INVALID_ARGUMENT",

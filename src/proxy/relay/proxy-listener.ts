@@ -59,15 +59,21 @@ const PORT = {
 
 const SOCKET_COUNT = 8;
 
+/** How long a drained plain caller's connection may be idle. A busier caller is told to reconnect in a response. */
+const DRAINED_IDLE_MS = 2_000;
+
 /** Accepts client connections. Each starts as HTTP/1.1 and switches when the preface of HTTP/2 arrives. */
 export class ProxyListener {
   readonly #context: RelayContext;
+  /** The context of an inbound port's callers without an identity. It inherits from the listener's context. */
+  readonly #plainContext: RelayContext;
   readonly #certificates: ListenerSecurity["certificates"];
   readonly #mesh: MutualTlsAcceptor | undefined;
   readonly #headTimeoutMs: number;
   /** The relay of each client socket. On a TLS port, a socket is added after its handshake. */
   readonly #relays = new TransientMap<Socket, ClientConnectionRelay>();
   readonly #tunnels = new Map<Socket, { readonly host: string; readonly context: RelayContext }>();
+  readonly #plainSockets = new WeakSet<Socket>();
   #listener: Listener | undefined;
   #allowDialling: (() => void) | undefined;
   #stopSweep: (() => void) | undefined;
@@ -97,6 +103,15 @@ export class ProxyListener {
       },
       openTunnel: (socket, host, bytes) => this.#openTunnel(socket, host, bytes),
     };
+    const plain: Pick<RelayContext, "speakHttp2"> = {
+      speakHttp2: (socket, bytes, caller) => {
+        this.#relays.set(
+          socket,
+          new Http2ClientConnection(this.#plainContext, socket, bytes, caller),
+        );
+      },
+    };
+    this.#plainContext = Object.assign(Object.create(this.#context), plain);
     this.#headTimeoutMs = headTimeoutMs ?? DEFAULT_HEAD_TIMEOUT_MS;
     this.#certificates = security.certificates;
   }
@@ -194,6 +209,17 @@ export class ProxyListener {
     this.#stopSweep?.();
   }
 
+  /**
+   * Ends the connections of plain callers as `stop` does, but still accepts new ones. The application would do the same
+   * when it stops, but its `Connection: close` and GOAWAY do not pass a proxy.
+   */
+  drainPlainCallers(): void {
+    this.#plainContext.isStopping = true;
+    this.#plainContext.maxIdleMs = DRAINED_IDLE_MS;
+    for (const socket of this.#relays.keys())
+      if (this.#plainSockets.has(socket)) this.#relays.get(socket)?.drain();
+  }
+
   /** See `Listener.setAccepting`. */
   async setAccepting(isAccepting: boolean): Promise<void> {
     await this.#listener?.setAccepting(isAccepting);
@@ -244,7 +270,9 @@ export class ProxyListener {
 
   #serve(socket: Socket, caller: InboundCaller | undefined): void {
     this.#track(socket);
-    const connection = new Http1ClientConnection(this.#context, socket, caller);
+    if (caller?.id === "") this.#plainSockets.add(socket);
+    const context = caller?.id === "" ? this.#plainContext : this.#context;
+    const connection = new Http1ClientConnection(context, socket, caller);
     this.#relays.set(socket, connection);
     // A pooled connection would keep the handshake's verdict, and refuse a request after the caller's root has arrived.
     if (caller?.distrust !== undefined) connection.drain();

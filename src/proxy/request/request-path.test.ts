@@ -349,6 +349,15 @@ test("a call that Kubernetes has not accepted goes through the mesh once its Ser
   expect([exchange.rejected, path.inFlight]).toEqual([undefined, 0]);
 });
 
+test("a call to a name that nothing has decided is sent nowhere", () => {
+  const undeclared = { isService: () => "unknown" } as never;
+  const exchange = new ScriptedExchange(["responded"]);
+  Object.assign(exchange, { host: "cart", clientAddress: "127.0.0.1", isForAnyHost: true });
+  const path = pathTo(1).build({ outside: new OutsideHosts(), undeclared });
+  path.handle(exchange);
+  expect([exchange.targets, exchange.rejected?.status, path.inFlight]).toEqual([[], 503, 0]);
+});
+
 test("a request in a tunnel to a Service that has left the mesh goes to that Service through Kubernetes", () => {
   const undeclared = { hasLeft: () => true, mayJoin: () => false } as never;
   const exchange = Object.assign(new ScriptedExchange(["responded"]), {

@@ -27,6 +27,8 @@ export interface OpenListener {
    * @param idleGraceMs closes idle HTTP connections after this time
    */
   stop(graceMs: number, idleGraceMs?: number): Promise<void>;
+  /** Asks HTTP callers without an identity to reconnect, but keeps serving them. */
+  drainPlainCallers?(): void;
 }
 
 export interface ListenerSpec {

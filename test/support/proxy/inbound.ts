@@ -4,9 +4,11 @@ import { EndpointPools } from "../../../src/proxy/relay/endpoint-pools.ts";
 import { openInboundListener } from "../../../src/proxy/relay/inbound-listener.ts";
 import { InboundRequestHandler } from "../../../src/proxy/request/inbound-path.ts";
 import { AccessLog } from "../../../src/proxy/telemetry/access-log.ts";
+import { portOf } from "../../../src/shared/core/host-port.ts";
 import type { Protocol } from "../../../src/shared/core/instance.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
 import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
+import type { OpenListener } from "../../../src/shared/listener/listener.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../control-plane/control-plane.ts";
 import { anInstance } from "../registry/builders.ts";
@@ -17,6 +19,14 @@ export async function startInboundTo(
   protocol: Protocol = "http1",
   identity?: MeshIdentity,
 ): Promise<number> {
+  return portOf((await openInboundTo(port, protocol, identity)).address) ?? 0;
+}
+
+export async function openInboundTo(
+  port: number,
+  protocol: Protocol,
+  identity: MeshIdentity | undefined,
+): Promise<OpenListener> {
   const instance = anInstance({ service: "orders", ports: [{ name: "http", port, protocol }] });
   const local = { key: "default/orders/o-1", instance, defaults: undefined, probe: undefined };
   const accessLog = new AccessLog(quietLog);
@@ -28,14 +38,14 @@ export async function startInboundTo(
   const pools = new EndpointPools();
   const service = serviceKey("default", "orders");
   const listener = { listen: "127.0.0.1:0", service, handler, isTcp: false, isStrict: () => false };
-  const { address, stop } = await openInboundListener(listener, {
+  const opened = await openInboundListener(listener, {
     pools,
     admission: new AdmissionQueues(),
     identity,
   });
   onTestFinished(async () => {
-    await stop(0);
+    await opened.stop(0);
     pools.destroy();
   });
-  return Number(address.slice(address.lastIndexOf(":") + 1));
+  return opened;
 }

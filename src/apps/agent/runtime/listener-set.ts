@@ -61,6 +61,10 @@ export class ListenerSet {
     );
   }
 
+  drainPlainCallers(): void {
+    for (const listener of this.#open.values()) listener.drainPlainCallers?.();
+  }
+
   /** Closes all ports immediately, and resolves when their connections have ended. */
   async close(): Promise<void> {
     for (const listener of this.#open.values()) this.#stop(listener);

@@ -271,6 +271,11 @@ export class LocalInstances {
     );
   }
 
+  /** Callers without an agent learn of a drain only from their connections. */
+  drainPlainCallers(): void {
+    for (const { listeners } of this.#served) listeners.drainPlainCallers();
+  }
+
   /** Drains and deregisters all instances. Only the first call has an effect. */
   leave(drainMs: number, holdMs: number): Promise<void> {
     const leave = async (): Promise<void> => {
