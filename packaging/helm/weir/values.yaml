@@ -58,6 +58,9 @@ agent:
   resources: {}
   # `none` adds no emptyDir, for which `kubectl drain` needs a flag; a restarted agent then needs the control plane.
   volume: disk
+  # What keeps other pods from the ports of an injected service. `blocked`: an init container with NET_ADMIN redirects them to the agent.
+  # `open`: nothing. `firewalled`: your NetworkPolicies. If empty, `blocked` wherever Pod Security and `user` allow that container.
+  directAccess: ""
 
 # Serves the Gateway API. The controller may then read every Secret, and create Deployments in every namespace.
 gatewayApi:

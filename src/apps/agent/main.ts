@@ -42,8 +42,12 @@ export function runAgent(
   });
 }
 
-/** Installs the nftables rules of `--capture` for an agent that runs without privileges. @throws MeshError */
+/** Installs the nftables rules of `--capture`, and those of a pod, for an agent that runs without privileges. @throws MeshError */
 export async function runCapture(config: AgentConfig): Promise<void> {
+  if (config.role === "sidecar") {
+    await (await import("./sidecar/io/port-redirects.ts")).installRedirects(config);
+    if (!config.capture) return;
+  }
   const { installPermanentCapture: captureFor } = await import("./upstreams/upstreams.ts");
   for (const one of config.role === "machine" ? config.programs : [config])
     await captureFor(one, config.role === "sidecar");

@@ -56,6 +56,12 @@ test("the admission webhook patches a pod even if the pod's Service does not exi
     }),
   );
   expect(atob(response.patch)).toContain('"weir.mesh/service":"web"');
+  expect(atob(response.patch)).toContain("NET_ADMIN");
+  const labels = { "pod-security.kubernetes.io/enforce": "baseline" };
+  server.put({ plural: "namespaces" }, { metadata: { name: "shop", labels } });
+  const restricted = await review(object);
+  expect(atob(restricted.patch)).not.toContain("NET_ADMIN");
+  expect(restricted.warnings).toEqual([expect.stringContaining("level baseline forbids")]);
   const annotations = { "weir.mesh/settings": "{ subscribes: [orders] }" };
   expect(await review({ ...object, metadata: { ...metadata, annotations } })).toMatchObject({
     allowed: false,
@@ -63,6 +69,11 @@ test("the admission webhook patches a pod even if the pod's Service does not exi
   });
   server.stop();
   expect(await review(object)).toMatchObject({ allowed: false, status: { code: 503 } });
+  const named = { "weir.mesh/service": "web", "weir.mesh/port": "80" };
+  expect(await review({ ...object, metadata: { ...metadata, annotations: named } })).toMatchObject({
+    allowed: false,
+    status: { code: 503, message: expect.stringContaining("Pod Security level") },
+  });
   expect((await post("{")).status).toBe(400);
   expect((await post(" ".repeat(4 * 2 ** 20))).status).toBe(413);
 });

@@ -17,6 +17,7 @@ rules:
   {{- if .Values.webhook.enabled }}
   # Webhook
   - { apiGroups: [""], resources: [limitranges], verbs: [list] }
+  - { apiGroups: [""], resources: [namespaces], verbs: [get] }
   - apiGroups: [admissionregistration.k8s.io]
     resources: [mutatingwebhookconfigurations]
     resourceNames: [{{ include "weir.globalName" . }}]

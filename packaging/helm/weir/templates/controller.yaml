@@ -1,7 +1,7 @@
 {{- $name := include "weir.name" . }}
 {{- $controller := list . "controller" }}
-{{- if and (not .Values.webhook.enabled) (or (.Values.agent).resources (eq ((.Values.agent).volume | default "") "none") .Values.webhook.existingSecret) }}
-{{- fail "agent.* and webhook.existingSecret have no effect without webhook.enabled; `weir inject` has --agent-resources and --agent-volume" }}
+{{- if and (not .Values.webhook.enabled) (or (.Values.agent).resources (.Values.agent).directAccess (eq ((.Values.agent).volume | default "") "none") .Values.webhook.existingSecret) }}
+{{- fail "agent.* and webhook.existingSecret have no effect without webhook.enabled; `weir inject` has --agent-resources, --agent-volume and --direct-access" }}
 {{- end }}
 {{ include "weir.disruptionBudget" $controller }}
 ---
@@ -45,6 +45,9 @@ spec:
             - {{ printf "--agent-resources=%s" (toJson .) | quote }}
             {{- end }}
             - --agent-volume={{ (.Values.agent).volume | default "disk" }}
+            {{- with (.Values.agent).directAccess }}
+            - --direct-access={{ . }}
+            {{- end }}
             {{- end }}
             {{- if .Values.gatewayApi.enabled }}
             - --gateway-api

@@ -219,6 +219,20 @@ export const agentSchema = z.strictObject({
         z.array(podProbe).optional(),
         "readiness probes of the pod, which the agent runs itself while the kubelet's result is unknown",
       ),
+      forwarded: setting(
+        z
+          .array(
+            podProbe
+              .omit({ container: true, delay: true, isStartup: true })
+              .extend({ page: z.string().startsWith("/app/"), isHook: z.boolean().default(false) }),
+          )
+          .optional(),
+        "probes and hooks of the application that the kubelet requests from the agent",
+      ),
+      nodeIp: setting(
+        z.string().optional(),
+        "<ip> address of the pod's node, from which the agent accepts requests for hooks",
+      ),
       needsKubelet: setting(
         flagField.optional(),
         "indicates that the pod has a readiness check that only the kubelet can evaluate",

@@ -2,6 +2,7 @@ import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import type { InboundInstanceSettings } from "../../../proxy/inbound-settings.ts";
 import type { PodPlace } from "../../../shared/core/kubernetes-traffic.ts";
 import type { ApplicationConfig } from "../application/config.ts";
+import type { PortRedirect } from "../closed-ports/core/pod-rules.ts";
 import type { AgentSettings } from "../config/schema.ts";
 import { isDefaultSetting } from "../runtime/settings.ts";
 
@@ -11,6 +12,8 @@ export interface SidecarConfig extends ApplicationConfig {
   readonly role: "sidecar";
   readonly sidecar: PodSettings;
   readonly place: PodPlace;
+  /** What the pod's init container installs. A debugging copy has them too, so its ports stay closed. */
+  readonly redirects: readonly PortRedirect[];
 }
 
 /** Probe settings for following pod readiness. The thresholds are 1, because the kubelet already applies its own. */
@@ -28,12 +31,26 @@ export function sidecarConfig(
     role: "sidecar",
     sidecar,
     place: { ip: sidecar.host, node: sidecar.node ?? "", zone: config.locality.zone },
+    redirects: redirectsOf(config, sidecar),
     sparesUndeclared: isDefaultSetting(config, "timeouts.request"),
     instances: instances.map((local, i) => ({
       ...inPod(local, entries[i], sidecar),
       ...(i === 0 && sidecar.inboundPorts && { inboundPorts: sidecar.inboundPorts }),
+      // In a pod, `directAccess` alone decides about these ports, also with capture.
+      ...(config.directAccess !== undefined && { isPortClosed: false }),
     })),
   };
+}
+
+function redirectsOf(
+  { directAccess, instances: [first] }: ApplicationConfig,
+  { inboundPorts = [] }: PodSettings,
+): PortRedirect[] {
+  if (directAccess !== "blocked") return [];
+  return (first?.instance.ports ?? []).flatMap(({ port }, i) => {
+    const inboundPort = inboundPorts[i];
+    return inboundPort === undefined ? [] : { port, inboundPort };
+  });
 }
 
 /** Adapts an instance to its pod: the application may listen only on the pod IP, and health defaults to pod readiness. */

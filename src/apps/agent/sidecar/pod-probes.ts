@@ -1,12 +1,11 @@
 import { HealthMonitor } from "../../../client/health-monitor.ts";
-import { MAX_REDIRECTS, probeRedirectTarget } from "../../../client/probe-redirect.ts";
 import { createProbePlan } from "../../../proxy/local-instances.ts";
-import { withoutBrackets } from "../../../shared/core/host-port.ts";
 import { HEALTHY_PROBE_STATE, STARTING_PROBE_STATE } from "../../../shared/core/probe-state.ts";
 import type { Random } from "../../../shared/core/random.ts";
-import type { ProbeResult, Prober, ProbeTarget } from "../../../shared/probe/prober.ts";
+import type { ProbeResult, Prober } from "../../../shared/probe/prober.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import type { SidecarConfig } from "./config.ts";
+import { kubeletProber } from "./kubelet-prober.ts";
 
 export type SidecarSettings = SidecarConfig["sidecar"];
 
@@ -31,12 +30,13 @@ export class PodProbes {
    * @param wasReady whether the pod was already ready; if so, startup probes and initial delays are skipped
    */
   constructor(
-    { host, probes = [] }: SidecarSettings,
+    settings: SidecarSettings,
     programHost: () => string,
     wasReady: boolean,
     deps: ProbeDependencies,
   ) {
-    this.#deps = deps;
+    const { host, probes = [] } = settings;
+    this.#deps = { ...deps, prober: kubeletProber(settings, deps.prober) };
     this.#monitor = new HealthMonitor({
       ...deps,
       onChange: (key, health, detail) => this.#changed(key, probes[Number(key)], health, detail),
@@ -85,27 +85,8 @@ export class PodProbes {
           dueAtMs = clock.nowMs() + delayMs;
         }
         if (clock.nowMs() < dueAtMs) return { ...WAITING, isStarting: true };
-        return asKubelet(prober, target, timeoutMs, signal);
+        return prober.probe(target, timeoutMs, signal);
       },
     };
   }
-}
-
-/** Probes like the kubelet: follows redirects within the pod, and treats other redirects as success. */
-async function asKubelet(
-  prober: Prober,
-  first: ProbeTarget,
-  timeoutMs: number,
-  signal: AbortSignal,
-): Promise<ProbeResult> {
-  let target = first;
-  for (let count = 0; count < MAX_REDIRECTS; count++) {
-    const result = await prober.probe(target, timeoutMs, signal);
-    const { status = 0, location = "" } = result;
-    const named = withoutBrackets(URL.parse(location)?.hostname ?? first.host);
-    const next = target.kind === "http" && probeRedirectTarget(target, status, result.location);
-    if (!next || named !== first.host || next.host !== first.host) return result;
-    target = next.tls ? { ...next, tls: { ...next.tls, isTrusted: true } } : next;
-  }
-  return { ok: false, detail: `stopped after ${MAX_REDIRECTS} redirects` };
 }

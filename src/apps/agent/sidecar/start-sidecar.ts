@@ -22,7 +22,10 @@ import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import { type ProcessRuntime, withKnownReplicas } from "../runtime/open-runtime.ts";
 import { openWorkloadDir } from "../workload/open-workloads.ts";
 import { isDebugCopy, type SidecarConfig } from "./config.ts";
+import { forwardedProbePages } from "./forwarded-probes.ts";
 import { watchPodReadiness } from "./io/follow-pod.ts";
+import { isFromNode } from "./io/node-addresses.ts";
+import { redirectVerifier } from "./io/port-redirects.ts";
 import { PodFacts } from "./pod-facts.ts";
 import { PodHealth } from "./pod-health.ts";
 import type { SidecarSettings } from "./pod-probes.ts";
@@ -82,6 +85,7 @@ export async function startPodAgent(
     async leave() {
       const agent = await started.promise;
       health.isLeaving = true;
+      proxy?.instances.drainPlainCallers();
       // Once this pod drains, callers may turn to kube-proxy, which must know of the deletion by then.
       const waitMs = facts.isMixed ? Math.min(KUBE_PROXY_LAG_MS, config.drainDeadline / 2) : 0;
       await pause(clock, waitMs);
@@ -91,7 +95,7 @@ export async function startPodAgent(
       stopLingering = repeatEvery(clock, LINGER_CHECK_MS, leaveIfDown);
     },
   };
-  await openKubeletPort(config.sidecar, config.adminHosts, state, cleanup);
+  await openKubeletPort(config.sidecar, config.adminHosts, state, log, cleanup);
   const hosts = readOrEmpty("/etc/hosts");
   const podNames = podNamesOf(
     readOrEmpty("/etc/resolv.conf"),
@@ -106,7 +110,13 @@ export async function startPodAgent(
     isInPod: true,
     podNames,
   };
-  const options = { traits, member: identity, prober: health, fixed: IN_POD_SPEC };
+  const options = {
+    traits,
+    member: identity,
+    prober: health,
+    portBlocker: redirectVerifier(config),
+    fixed: IN_POD_SPEC,
+  };
   const application = await openApplication(facts.addTo(config), runtime, options, cleanup);
   const agent = await startApplication(config.role, application, runtime, cleanup);
   ({ proxy } = application);
@@ -175,18 +185,27 @@ function savedSteps({ leaveFile }: SidecarSettings): SidecarOptions["steps"] {
 
 /** @throws MeshError LISTEN_FAILED */
 async function openKubeletPort(
-  { host, port, leaveFile }: SidecarSettings,
+  settings: SidecarSettings,
   adminHosts: readonly string[],
   agent: Pick<SidecarOptions, "isReady" | "isConnected" | "isServing" | "leave" | "steps">,
+  log: Log,
   cleanup: CleanupStack,
 ): Promise<void> {
+  const { host, port, leaveFile, nodeIp } = settings;
   // Removes an old drain request file, because the volume survives a container restart.
   rmSync(leaveFile, { force: true });
   const isAskedToLeave = () => existsSync(leaveFile);
   const sidecar = startKubeletPages({ ...agent, clock, isAskedToLeave });
   cleanup.defer(sidecar.stop);
+  const forwarded = forwardedProbePages(settings, {
+    clock,
+    log,
+    prober: proberByKind(PROBERS_BY_KIND),
+    isFromNode: (address) => isFromNode(address, nodeIp),
+  });
+  const pages = { ...forwarded, ...sidecar.pages };
   await cleanup.open(
-    () => startAdminPort(joinHostPort(host, port), sidecar.pages, { adminHosts }),
+    () => startAdminPort(joinHostPort(host, port), pages, { adminHosts }),
     (listener) => listener.stop(),
   );
 }

@@ -18,12 +18,7 @@ import type { ApplicationConfig } from "../application/config.ts";
 import type { ConfigChange } from "../runtime/change.ts";
 import { type CacheDirectory, hasHostsFile, hostsPathIn } from "../runtime/io/state-directory.ts";
 import { type CaptureOptions, captureRules, captureTableName } from "./core/capture-rules.ts";
-import {
-  acceptsTcpConnections,
-  applyCaptureRules,
-  CaptureRuleManager,
-  defaultGateways,
-} from "./io/capture.ts";
+import { acceptsTcpConnections, applyCaptureRules, CaptureRuleManager } from "./io/capture.ts";
 import {
   createFileRestorer,
   createPrivateHostsFile,
@@ -105,7 +100,7 @@ export class Upstreams {
     if (change.isStart || !isDeepStrictEqual(placed, this.placed))
       change.onPrepare(() => this.#prepareNames(placed, placing, change));
     if (config.capture) {
-      const options = captureOptionsOf(config, placing, this.#options.isInPod);
+      const options = captureOptionsOf(config, placing);
       change.onPrepare(() => this.#capture.prepare(options, change, drained));
     }
     change.onCommit(() => {
@@ -178,9 +173,7 @@ export async function installPermanentCapture(
   isInPod: boolean,
 ): Promise<void> {
   await applyCaptureRules(
-    captureRules(
-      captureOptionsOf(config, placingOf(config, saltOf(config, false, isInPod)), isInPod),
-    ),
+    captureRules(captureOptionsOf(config, placingOf(config, saltOf(config, false, isInPod)))),
   );
 }
 
@@ -189,14 +182,13 @@ type SystemPlacing = UpstreamPlacementOptions & { readonly hosts: ReadonlyMap<st
 function captureOptionsOf(
   config: ApplicationConfig,
   placing: UpstreamPlacementOptions,
-  isInPod: boolean,
 ): CaptureOptions {
   const closed = config.instances.filter(({ isPortClosed }) => isPortClosed);
   return {
     salt: placing.salt,
     upstreams: placeUpstreams(config.upstream, placing),
     closedPorts: closed.flatMap(({ instance }) => instance.ports.map(({ port }) => port)),
-    allowed: [...config.captureAllow, ...(isInPod ? defaultGateways() : [])],
+    allowed: config.captureAllow,
   };
 }
 

@@ -6,7 +6,7 @@ import { parseServers } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printable } from "../table.ts";
-import { findServicesAndLimitRanges, injectManifests } from "./manifests.ts";
+import { findSurroundings, injectManifests } from "./manifests.ts";
 
 const MAX_MANIFEST_MIB = 16;
 
@@ -20,6 +20,7 @@ interface InjectOptions {
   readonly controlPlane?: readonly string[];
   readonly agentResources?: string;
   readonly agentVolume?: string;
+  readonly directAccess?: string;
   readonly podUser?: string;
   readonly clusterDomain?: string;
 }
@@ -50,6 +51,10 @@ export function defineInject(command: Command, context: CliContext): void {
       "where injected agents store their state: `disk` uses an emptyDir volume, `none` uses the container's file system (default: disk)",
     )
     .option(
+      "--direct-access <blocked|open|firewalled>",
+      "what keeps other pods from the ports of a service: an init container with NET_ADMIN that redirects them to the agent; nothing; or another firewall (default: blocked, or open where --pod-user 0 or the Pod Security level of a Namespace in the input rules out the init container)",
+    )
+    .option(
       "--pod-user <uid>",
       "user ID of the agents in pods that set none; with 0, the cluster assigns it, as OpenShift requires (default: 1000)",
     )
@@ -68,7 +73,7 @@ export function defineInject(command: Command, context: CliContext): void {
       const read = await Promise.all(
         file.map((one) => context.readDocuments(one, MAX_MANIFEST_MIB)),
       );
-      const surroundings = findServicesAndLimitRanges(read.flat().map(({ text }) => text));
+      const surroundings = findSurroundings(read.flat().map(({ text }) => text));
       const access = { controlPlane, pin: pin === "none" ? undefined : pin };
       const target = { ...settings, ...access, ...surroundings, image };
       const results = read.flat().map((source) => injectManifests(source, target));

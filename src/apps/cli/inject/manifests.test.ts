@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { parse } from "yaml";
 import { agentConfigFrom } from "../../agent/config.ts";
-import { injectManifests } from "./manifests.ts";
+import { findSurroundings, injectManifests } from "./manifests.ts";
 
 const TARGET = { image: "weir:1", controlPlane: ["cp:7400"], pin: "p".repeat(43) };
 
@@ -91,4 +91,15 @@ it.each([
   ["{ kind: Pod, spec: { containers: [null] } }", "spec.containers.0: must be a mapping"],
 ])("an error of `weir inject` names the file and the cause", (text, message) => {
   expect(() => run(text)).toThrow(message);
+});
+
+it("`weir inject` removes its init container once the input shows that Pod Security would reject it", () => {
+  const once = written(DEPLOYMENT.replace("name: orders }", "name: orders, namespace: shop }"));
+  expect(once).toContain("NET_ADMIN");
+  const labels = "{ pod-security.kubernetes.io/enforce: restricted }";
+  const text = `{ kind: Namespace, metadata: { name: shop, labels: ${labels} } }\n---\n${once}`;
+  const target = { ...TARGET, ...findSurroundings([text]) };
+  const { documents, notes } = injectManifests({ path: "app.yaml", text }, target);
+  expect(documents.join()).not.toContain("weir-capture");
+  expect(notes.at(-1)).toContain("listen only on 127.0.0.1");
 });

@@ -2,6 +2,7 @@ import { type Document, isCollection, isSeq, parse, parseAllDocuments } from "ya
 import { z } from "zod";
 import { describeExpectation } from "../../../shared/config/expected-values.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { KubernetesObject } from "../../../shared/kubernetes/core/object.ts";
 import { AGENT_LABEL } from "../../../shared/kubernetes/core/pod-readiness.ts";
 import { needsInjection } from "../../kubernetes/injection/core/admission.ts";
 import { type InjectionOptions, injectAgent } from "../../kubernetes/injection/core/inject.ts";
@@ -15,7 +16,10 @@ import type { ServiceObject } from "../../kubernetes/services/core/objects.ts";
 import { agentSettingsProblem } from "./agent-settings.ts";
 
 type Path = JsonPatchEdit["path"];
-type Target = Omit<InjectionOptions, "readYaml" | "whyUnusable">;
+
+interface Target extends Omit<InjectionOptions, "readYaml" | "whyUnusable"> {
+  readonly namespaces?: readonly KubernetesObject[];
+}
 
 interface Manifest {
   readonly kind?: string;
@@ -41,6 +45,11 @@ const limitRangeSchema = z.object({
   kind: z.literal("LimitRange"),
   metadata: z.object({}),
   spec: z.object({ limits: z.array(z.object({ type: z.string() })) }),
+});
+
+const namespaceSchema = z.object({
+  kind: z.literal("Namespace"),
+  metadata: z.object({ name: z.string() }),
 });
 
 /** Paths to the pod template in a workload. Matching by shape also covers custom kinds such as Argo's Rollout. */
@@ -100,6 +109,7 @@ function injectObject(
       limitRanges: (target.limitRanges ?? []).filter(
         (one) => one.metadata.namespace === metadata?.namespace,
       ),
+      namespaceObject: target.namespaces?.find((one) => one.metadata.name === metadata?.namespace),
       whyUnusable: agentSettingsProblem,
       namespace: metadata?.namespace,
       readYaml: (yaml) => parse(yaml),
@@ -120,10 +130,10 @@ function checkShape(pod: unknown): void {
   if (issue !== undefined) throw new Error(`${issue.path.join(".")}: ${issue.message}`);
 }
 
-/** Collects the Services and LimitRanges in manifests. Skips invalid YAML, which `injectManifests` reports. */
-export function findServicesAndLimitRanges(
+/** Collects the Services, LimitRanges and Namespaces in manifests. Skips invalid YAML, which `injectManifests` reports. */
+export function findSurroundings(
   texts: readonly string[],
-): Pick<Target, "services" | "limitRanges"> {
+): Pick<Target, "services" | "limitRanges" | "namespaces"> {
   const within = (object: Manifest | null): unknown[] =>
     Array.isArray(object?.items) ? object.items.flatMap(within) : [object];
   const objects = texts
@@ -134,6 +144,7 @@ export function findServicesAndLimitRanges(
   return {
     services: of(serviceSchema) as ServiceObject[],
     limitRanges: of(limitRangeSchema) as LimitRange[],
+    namespaces: of(namespaceSchema) as KubernetesObject[],
   };
 }
 
@@ -145,7 +156,8 @@ function apply(document: Document, { op, path, value }: JsonPatchEdit): void {
   const key = path.at(-1);
   const parent = ownCollection(document, path.slice(0, -1));
   const node = document.createNode(value, { aliasDuplicateObjects: false });
-  if (op === "add" && isSeq(parent)) parent.items.splice(Number(key), 0, node);
+  if (op === "remove") parent.delete(key as never);
+  else if (op === "add" && isSeq(parent)) parent.items.splice(Number(key), 0, node);
   else parent.set(key as never, node);
 }
 

@@ -34,6 +34,7 @@ const NEEDS: readonly Need[] = [
     verbs: [...READ, ...WRITE],
   },
   { ...CONTROLLER, flag: "webhook", resources: ["limitranges"], verbs: ["list"] },
+  { ...CONTROLLER, flag: "webhook", resources: ["namespaces"], verbs: ["get"] },
   { ...CONTROLLER, flag: "export-services", resources: ["services"], verbs: WRITE },
   {
     ...GATEWAYS,

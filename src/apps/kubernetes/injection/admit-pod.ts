@@ -1,3 +1,4 @@
+import { type KubernetesObject, NAMESPACE_KIND } from "../../../shared/kubernetes/core/object.ts";
 import { SERVICE_KIND } from "../../../shared/kubernetes/core/service-selector.ts";
 import type { KubernetesApi } from "../../../shared/kubernetes/kubernetes-api-types.ts";
 import type { Log } from "../../../shared/log/log.ts";
@@ -7,7 +8,7 @@ import type { ServiceObject } from "../services/core/objects.ts";
 import { type Admission, needsInjection, reviewPod } from "./core/admission.ts";
 import type { InjectionOptions } from "./core/inject.ts";
 import { LIMIT_RANGE_KIND, type LimitRange } from "./core/limit-range.ts";
-import { annotatedService, type Pod } from "./core/pod.ts";
+import { annotatedService, type Pod, weirAnnotationOf } from "./core/pod.ts";
 import { isServiceInferred, servicesOfPod } from "./core/selecting-service.ts";
 
 /**
@@ -17,12 +18,12 @@ import { isServiceInferred, servicesOfPod } from "./core/selecting-service.ts";
 const SERVICE_WAITS_MS = [250, 750, 1_000];
 
 export interface AdmissionDependencies {
-  readonly kubernetes: Pick<KubernetesApi, "list">;
+  readonly kubernetes: Pick<KubernetesApi, "get" | "list">;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** Rejects the pod if the Services cannot be read; the pod's owner then retries. */
+/** Rejects the pod if its Services or its Namespace cannot be read; the pod's owner then retries. */
 export async function admitPod(
   pod: Pod,
   injection: InjectionOptions & { readonly namespace: string },
@@ -31,16 +32,27 @@ export async function admitPod(
   const { namespace } = injection;
   // A pod that names its service needs the Services only for warnings.
   const isWarned = annotatedService(pod) !== undefined;
-  const services =
-    needsInjection(pod) && (isServiceInferred(pod) || isWarned)
-      ? await servicesFor(pod, namespace, deps).catch((error: Error) => (isWarned ? [] : error))
-      : [];
+  const mayServe = needsInjection(pod) && (isServiceInferred(pod) || isWarned);
+  const services = mayServe
+    ? await servicesFor(pod, namespace, deps).catch((error: Error) => (isWarned ? [] : error))
+    : [];
   if (services instanceof Error) {
     const message = `the Services that select this pod cannot be read: ${services.message}`;
     return { allowed: false, status: { code: 503, message } };
   }
+  const isChosen = (weirAnnotationOf(pod, "direct-access") ?? injection.directAccess) !== undefined;
+  const namespaceObject =
+    mayServe && !isChosen
+      ? await deps.kubernetes
+          .get<KubernetesObject>(NAMESPACE_KIND, { name: namespace })
+          .catch((error: Error) => error)
+      : undefined;
+  if (namespaceObject instanceof Error) {
+    const message = `the Pod Security level of this pod's namespace cannot be read: ${namespaceObject.message}`;
+    return { allowed: false, status: { code: 503, message } };
+  }
   const limitRanges = needsInjection(pod) ? await limitRangesOf(namespace, deps) : [];
-  const admission = reviewPod(pod, { ...injection, services, limitRanges });
+  const admission = reviewPod(pod, { ...injection, services, limitRanges, namespaceObject });
   // Log the warnings, because users never see admission warnings sent to a ReplicaSet.
   const { name, generateName } = pod.metadata ?? {};
   for (const warning of admission.warnings ?? [])

@@ -5,6 +5,7 @@ import type { SettingViolation } from "../../../shared/config/parse-settings.ts"
 import { filePathField } from "../../../shared/config/security-fields.ts";
 import { setting } from "../../../shared/config/setting.ts";
 import { enumField, wholeNumberField } from "../../../shared/config/word-fields.ts";
+import { DIRECT_ACCESS_MODES } from "../../../shared/core/direct-access.ts";
 
 const QUANTITY = /^\d+(\.\d+)?([mkMGT]|[KMGT]i|e\d+)?$/;
 
@@ -32,6 +33,11 @@ export const agentFields = {
     enumField(["disk", "none"] as const).optional(),
     "<disk|none> where injected agents store their state: `disk` uses an emptyDir volume; `none` uses the container's file system, which does not block `kubectl drain`",
     { default: "disk" },
+  ),
+  directAccess: setting(
+    enumField(DIRECT_ACCESS_MODES).optional(),
+    "<blocked|open|firewalled> what keeps other pods from the ports of an injected service: an init container with NET_ADMIN that redirects them to the agent; nothing; or another firewall",
+    { default: "blocked, or open where Pod Security or --pod-user 0 rules out the init container" },
   ),
 };
 
@@ -99,6 +105,7 @@ export function injectionViolations(settings: InjectionSettings): SettingViolati
       ...trust,
       "agentResources" as const,
       "agentVolume" as const,
+      "directAccess" as const,
       "clusterDomain" as const,
     ]
       .filter((name) => settings[name] !== undefined)

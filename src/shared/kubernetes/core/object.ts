@@ -6,6 +6,12 @@ export interface KubernetesKind {
   readonly plural: string;
 }
 
+export const NAMESPACE_KIND: KubernetesKind = {
+  apiVersion: "v1",
+  kind: "Namespace",
+  plural: "namespaces",
+};
+
 /** Cluster-scoped objects have no namespace. */
 export interface ObjectName {
   readonly name: string;

@@ -61,7 +61,8 @@ export const TRAFFIC_FIELDS: readonly TrafficField[] = [
     kind: "Service",
     fields: ["selector"],
     outcome: "Kept",
-    effect: "Calls to a pod's other Services are left to Kubernetes, with a warning at injection.",
+    effect:
+      "Calls to a pod's other Services are left to Kubernetes, with a warning at injection. They arrive as plain calls.",
   },
   {
     kind: "Service",
@@ -150,7 +151,8 @@ export const TRAFFIC_FIELDS: readonly TrafficField[] = [
       "loadBalancerSourceRanges",
     ],
     outcome: "Left to Kubernetes",
-    effect: "Traffic from outside the cluster reaches the application directly.",
+    effect:
+      "Traffic from outside the cluster arrives as [plain calls](../tasks/kubernetes.md#callers-without-an-agent).",
   },
   {
     kind: "EndpointSlice",

@@ -93,7 +93,10 @@ function setOf(ports: readonly number[]): string {
 }
 
 /** @param tables the chains of each address family; none to remove the table */
-function rulesOf(name: string, tables: Readonly<Record<string, readonly string[]>>): PortRules {
+export function rulesOf(
+  name: string,
+  tables: Readonly<Record<string, readonly string[]>>,
+): PortRules {
   const all = Object.values(tables).flat();
   const proofAddress = all.length > 0 ? loopbackAddress([name, ...all].join()) : undefined;
   const proof = nftChain("proof", "filter hook output priority -300", [

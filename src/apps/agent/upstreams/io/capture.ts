@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { CAPTURE_PORT } from "../../../../routing/core/upstream-places.ts";
 import type { HostPort } from "../../../../shared/core/host-port.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
@@ -168,10 +168,4 @@ async function isInForce({ proofAddress: host }: CaptureRules): Promise<boolean>
 export async function acceptsTcpConnections(address: HostPort): Promise<boolean> {
   const target = { kind: "tcp", ...address } as const;
   return (await tcpProber.probe(target, PROOF_TIMEOUT_MS, new AbortController().signal)).ok;
-}
-
-/** Returns the default routes' gateway addresses. With most network plugins, the kubelet's probes come from there. */
-export function defaultGateways(): string[] {
-  const routes = readFileSync("/proc/net/route", "utf8").matchAll(/^\S+\t0{8}\t(?!0{8})(\w{8})/gm);
-  return Array.from(routes, ([, hex = ""]) => Buffer.from(hex, "hex").reverse().join("."));
 }

@@ -6,7 +6,7 @@ import type { Pod } from "./pod.ts";
 /** The `response` of an AdmissionReview, with its patch not yet encoded. */
 export interface Admission {
   readonly allowed: boolean;
-  readonly patch?: readonly { op: string; path: string; value: unknown }[];
+  readonly patch?: readonly { op: string; path: string; value?: unknown }[];
   readonly warnings?: readonly string[];
   readonly status?: { readonly code: number; readonly message: string };
 }

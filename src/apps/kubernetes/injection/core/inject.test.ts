@@ -34,7 +34,8 @@ function injected(pod: Pod, target: Parameters<typeof injectAgent>[1] = TARGET) 
   const { edits, warnings } = injectAgent(pod, target);
   for (const { op, path, value } of edits) {
     const parent = path.slice(0, -1).reduce((node, step) => node[step], result);
-    if (op === "add" && Array.isArray(parent)) parent.splice(Number(path.at(-1)), 0, value);
+    if (op === "remove") parent.splice(Number(path.at(-1)), 1);
+    else if (op === "add" && Array.isArray(parent)) parent.splice(Number(path.at(-1)), 0, value);
     else parent[path.at(-1) ?? ""] = value;
   }
   const agent = result.spec.initContainers.find(({ name }: Container) => name === "weir-agent");
@@ -51,7 +52,7 @@ describe("an injected pod", () => {
       name: "weir-agent",
       startupProbe: { httpGet: { path: "/started" } },
     });
-    expect(pod.spec.initContainers[1].env).toContainEqual({
+    expect(pod.spec.initContainers.at(-1).env).toContainEqual({
       name: "http_proxy",
       value: "http://127.0.0.1:15001",
     });
@@ -331,7 +332,7 @@ describe("a pod with upstreams", () => {
     expect(pod.spec.securityContext).toEqual({
       sysctls: [{ name: "net.ipv4.ip_unprivileged_port_start", value: "0" }],
     });
-    expect(pod.spec.initContainers).toHaveLength(1);
+    expect(pod.spec.initContainers[0].name).toBe("weir-agent");
   });
 
   it("a pod does not call itself when an upstream has the same port as the pod", () => {
@@ -540,4 +541,127 @@ it.each([
     user,
     true,
   ]);
+});
+
+describe("the ports of a pod's service", () => {
+  const namesOf = (pod: Pod) => pod.spec.initContainers?.map(({ name }) => name);
+  const inNamespace = (level: string) => ({
+    namespaceObject: {
+      metadata: { name: "shop", labels: { "pod-security.kubernetes.io/enforce": level } },
+    },
+  });
+  const httpGet = { path: "/healthz", port: "web" };
+  const app = {
+    startupProbe: { tcpSocket: { port: 8080 }, failureThreshold: 30 },
+    readinessProbe: { grpc: { port: 8080, service: "orders" }, timeoutSeconds: 4 },
+    livenessProbe: { httpGet },
+    lifecycle: { postStart: { httpGet: { ...httpGet, path: "/warm?$(HOME)" } } },
+  };
+
+  it.each([
+    [{}, {}, "blocked", 4, 0],
+    [{}, inNamespace("privileged"), "blocked", 4, 0],
+    [{}, inNamespace("baseline"), "open", 3, 1],
+    [{}, inNamespace("restricted"), "open", 3, 1],
+    [{}, { podUser: 0 }, "open", 3, 1],
+    [{}, { ...inNamespace("restricted"), directAccess: "blocked" }, "blocked", 4, 0],
+    [{}, { directAccess: "open" }, "open", 0, 0],
+    [{}, { pin: undefined }, undefined, 0, 0],
+    [{ "direct-access": "firewalled" }, { directAccess: "blocked" }, "firewalled", 0, 0],
+    [{ instance: '{"inbound":"none"}' }, {}, "open", 0, 1],
+  ] as const)(
+    "with the annotations %j and the options %j, direct access is %s",
+    (annotations, options, mode, forwarded, warningCount) => {
+      const given = aPod({ annotations, app, spec: { initContainers: [{ name: "migrate" }] } });
+      const { pod, settings, warnings } = injected(given, { ...TARGET, ...options });
+      const capture = mode === "blocked" ? ["weir-capture"] : [];
+      expect(namesOf(pod)).toEqual(["weir-agent", ...capture, "migrate"]);
+      expect(settings.directAccess).toBe(mode);
+      expect(settings.sidecar.forwarded ?? []).toHaveLength(forwarded);
+      expect(warnings).toHaveLength(warningCount);
+    },
+  );
+
+  it("a pod that only makes calls gets no privileged container", () => {
+    expect(namesOf(injected(CALLER).pod)).toEqual(["weir-agent"]);
+  });
+
+  it("one container serves capture and the redirects, and exempts no address", () => {
+    const annotations = { capture: "true" };
+    const { pod, settings } = injected(aPod({ annotations }), { ...TARGET, pin: undefined });
+    expect(namesOf(pod)).toEqual(["weir-capture", "weir-agent"]);
+    expect([settings.directAccess, settings.captureAllow]).toEqual(["blocked", undefined]);
+  });
+
+  it("probes and hooks of those ports go through the agent, which gets their originals", () => {
+    const { app: result, settings } = injected(aPod({ app }));
+    const via = (field: string) => ({ httpGet: { path: `/app/app/${field}`, port: 15_003 } });
+    expect(result).toMatchObject({
+      startupProbe: { ...via("startupProbe"), failureThreshold: 30, timeoutSeconds: 2 },
+      readinessProbe: { ...via("readinessProbe"), timeoutSeconds: 5 },
+      lifecycle: { postStart: via("postStart") },
+    });
+    expect([result.startupProbe.tcpSocket, result.readinessProbe.grpc]).toEqual([
+      undefined,
+      undefined,
+    ]);
+    expect(settings.sidecar.forwarded).toMatchObject([
+      { page: "/app/app/startupProbe", port: 8080, timeout: "1s" },
+      { page: "/app/app/readinessProbe", grpc: "orders", timeout: "4s" },
+      { page: "/app/app/livenessProbe", port: 8080, http: "/healthz" },
+      { page: "/app/app/postStart", http: "/warm?$$(HOME)", isHook: true },
+    ]);
+  });
+
+  it.each([{ httpGet: { port: 9090 } }, { httpGet: { ...httpGet, host: "192.0.2.1" } }, {}])(
+    "the probe %j stays as it is",
+    (livenessProbe) => {
+      expect(injected(aPod({ app: { livenessProbe } })).app.livenessProbe).toEqual(livenessProbe);
+    },
+  );
+
+  it("injection warns of a liveness probe that would not outlast a restart of the agent", () => {
+    const livenessProbe = { httpGet, failureThreshold: 1 };
+    expect(injected(aPod({ app: { livenessProbe } })).warnings).toEqual([
+      expect.stringContaining("raise its failureThreshold"),
+    ]);
+  });
+
+  const states = [
+    {},
+    { "direct-access": "open" },
+    { capture: "true" },
+    { port: "9090" },
+    { service: "" },
+  ];
+  it.each(states.flatMap((from) => states.map((to) => [from, to])))(
+    "injecting again after a change from %j to %j equals a first injection",
+    (from, to) => {
+      const front = {
+        name: "front",
+        restartPolicy: "Always",
+        livenessProbe: { tcpSocket: { port: 8080 } },
+      };
+      const spec = { initContainers: [front] };
+      const wanted = aPod({ annotations: to as Record<string, string>, app, spec });
+      const former = injected(aPod({ annotations: from as Record<string, string>, app, spec })).pod;
+      const parts = ({ pod, app: { lifecycle, ...rest } }: ReturnType<typeof injected>) => [
+        pod.spec.initContainers,
+        rest,
+        lifecycle.postStart,
+      ];
+      expect(parts(injected({ ...former, metadata: wanted.metadata }))).toEqual(
+        parts(injected(wanted)),
+      );
+    },
+  );
+
+  it.each([
+    [{ "direct-access": "closed" }, "must be one of blocked, open, firewalled"],
+    [{ "direct-access": "blocked", instance: '{"inbound":"none"}' }, "cannot be blocked"],
+    [{ settings: '{"directAccess":"open"}' }, "use weir.mesh/direct-access"],
+    [{ settings: '{"captureAllow":["10.0.0.0/8"]}' }, "cannot set captureAllow"],
+  ])("injection rejects the annotations %j", (annotations, why) => {
+    expect(() => injected(aPod({ annotations }))).toThrow(why);
+  });
 });

@@ -4,6 +4,9 @@ import { isName } from "../../../../shared/core/names.ts";
 import { AGENT_CONTAINER, AGENT_LABEL } from "../../../../shared/kubernetes/core/pod-readiness.ts";
 import { whyPodRefused } from "../../../../shared/kubernetes/core/traffic-fields.ts";
 import type { ServiceObject } from "../../services/core/objects.ts";
+import { initContainerEdits } from "./capture-container.ts";
+import { type DirectAccessOptions, planDirectAccess } from "./direct-access.ts";
+import { forwardProbes, probeEdits, withOriginalProbes } from "./forwarded-probes.ts";
 import { gracePeriodOf, OWN_GRACE_VARIABLE } from "./grace-period.ts";
 import { clampToLimitRanges, type LimitRange } from "./limit-range.ts";
 import {
@@ -12,15 +15,15 @@ import {
   CAPTURE_CONTAINER,
   type Container,
   type ContainerResources,
+  isCaptured,
   type JsonPatchEdit,
   type Pod,
+  PROBE_PORT,
   weirAnnotationOf,
 } from "./pod.ts";
 import {
   agentSecurityContext,
-  type PodControlPlaneConfig,
   podJoinConfig,
-  restrictedSecurityContext,
   SAFE_TO_EVICT_ANNOTATION,
   STATE_VOLUME,
 } from "./pod-access.ts";
@@ -37,7 +40,7 @@ import {
   whyNotFollowed,
 } from "./selecting-service.ts";
 
-export interface InjectionOptions extends PodControlPlaneConfig {
+export interface InjectionOptions extends DirectAccessOptions {
   readonly image: string;
   /** The workload's namespace, used if the pod does not specify a namespace. */
   readonly namespace?: string | undefined;
@@ -65,7 +68,6 @@ export interface InjectionResult {
   readonly service: string | undefined;
 }
 
-const PROBE_PORT = 15_003;
 const AGENT_PORTS = [15_000, 15_001, PROBE_PORT];
 const LEAVE_FILE = "/var/lib/weir/leave";
 
@@ -79,9 +81,10 @@ const ANNOTATIONS = [
   "proxy",
   "upstream",
   "capture",
+  "direct-access",
   "while-selected",
 ];
-const FOR_A_SERVICE = ["port", "protocol", "instance", "while-selected"];
+const FOR_A_SERVICE = ["port", "protocol", "instance", "direct-access", "while-selected"];
 
 const FIELDS = {
   POD_NAME: "metadata.name",
@@ -108,9 +111,10 @@ export function injectAgent(given: Pod, options: InjectionOptions): InjectionRes
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const { services = [], pin, clusterDomain } = injection;
-  const derived = annotationsFromService(given, services, pin !== undefined, warn);
+  const original = withOriginalProbes(given);
+  const derived = annotationsFromService(original, services, pin !== undefined, warn);
   const annotations = { ...given.metadata?.annotations, ...derived };
-  const pod = { ...given, metadata: { ...given.metadata, annotations } };
+  const pod = { ...original, metadata: { ...given.metadata, annotations } };
   check(pod, injection);
   const { volumes, ...access } = podJoinConfig(injection, injection.agentVolume !== "none");
   const stored = volumeEdits(pod, volumes);
@@ -120,12 +124,19 @@ export function injectAgent(given: Pod, options: InjectionOptions): InjectionRes
     portsOf(pod),
     clusterDomain,
   );
-  const agent = agentContainer(pod, injection, { ...access, upstream: upstreams.texts }, warn);
+  const serving = servingOf(pod, injection, warn);
+  const agent = agentContainer(
+    pod,
+    injection,
+    { ...access, upstream: upstreams.texts },
+    serving,
+    warn,
+  );
   for (const one of upstreams.proxyOnly)
     warn(
       `only clients that follow proxy settings can call ${one}, because the pod listens on that port; for others, set weir.mesh/capture: "true"`,
     );
-  const { containers, initContainers } = pod.spec;
+  const { containers } = pod.spec;
   const proxy = weirAnnotationOf(pod, "proxy");
   const { refuseOutsideHosts } = Object(annotatedMap(pod, "settings", injection));
   const refusesOutside = ["true", "1"].includes(String(refuseOutsideHosts));
@@ -148,18 +159,13 @@ export function injectAgent(given: Pod, options: InjectionOptions): InjectionRes
   const edits = [
     ...metadataEdits(given, { labels, annotations: { ...derived, ...stored.annotations } }),
     ...upstreams.edits,
+    ...probeEdits(given, serving.pod),
     ...forPrograms("containers"),
     ...forPrograms("initContainers"),
     ...(service
       ? [...containers.flatMap((one, i) => hookEdits(one, i, warn)), graceEdit(pod)]
       : []),
-    // The agent comes first, so that other init containers can call services too.
-    ...upsertByNameEdits(
-      ["spec", "initContainers"],
-      initContainers,
-      [agent, ...(isCaptured(pod) ? [captureContainer(agent)] : [])],
-      true,
-    ),
+    ...initContainerEdits(pod, agent, serving.mode === "blocked"),
     ...stored.edits,
   ];
   const problem = injection.whyUnusable(agent.args.at(-1) ?? "");
@@ -185,37 +191,11 @@ function graceEdit(pod: Pod): JsonPatchEdit {
   return { op: "add", path: ["spec", "terminationGracePeriodSeconds"], value };
 }
 
-function isCaptured(pod: Pod): boolean {
-  return weirAnnotationOf(pod, "capture") === "true";
-}
-
 function portsOf(pod: Pod): number[] {
   const declared = applicationContainersOf(pod)
     .flatMap(({ ports }) => ports ?? [])
     .map(({ containerPort }) => containerPort);
   return [...declared, ...(weirAnnotationOf(pod, "port") ?? "").split(",").map(Number)];
-}
-
-/**
- * The init container that installs the capture rules. It exits before the agent starts, so the agent needs no
- * privileges.
- */
-function captureContainer({ image, args, env, resources }: ReturnType<typeof agentContainer>) {
-  const capabilities = { drop: ["ALL"], add: ["NET_ADMIN"] };
-  const securityContext = {
-    ...restrictedSecurityContext(),
-    capabilities,
-    runAsNonRoot: false,
-    runAsUser: 0,
-  };
-  return {
-    name: CAPTURE_CONTAINER,
-    image,
-    args: ["capture", ...args.slice(1)],
-    env,
-    resources,
-    securityContext,
-  };
 }
 
 function check(pod: Pod, { pin, controlPlane }: InjectionOptions): void {
@@ -246,6 +226,22 @@ function check(pod: Pod, { pin, controlPlane }: InjectionOptions): void {
     );
 }
 
+/** Decides what the pod registers, and how callers and the kubelet reach those ports. */
+function servingOf(pod: Pod, injection: InjectionOptions, warn: (text: string) => void) {
+  const service = annotatedService(pod);
+  if (service === undefined)
+    return { pod, instances: [], ports: [], mode: undefined, forwarded: [], hasHooks: false };
+  const protocolOf = (port: number) => evidentProtocol(pod, port, injection.services ?? []);
+  const instance = {
+    ...podInstanceSettings(pod, service, protocolOf, warn),
+    ...annotatedMap(pod, "instance", injection),
+  };
+  const ports = inboundPortsOf(instance, portsOf(pod));
+  const { mode, forwards } = planDirectAccess(pod, injection, ports.length > 0, warn);
+  const own = ports.length > 0 ? instance.ports.map((one) => one?.port) : [];
+  return { instances: [instance], ports, mode, ...forwardProbes(pod, own, forwards, warn) };
+}
+
 function agentContainer(
   pod: Pod,
   injection: InjectionOptions,
@@ -254,35 +250,22 @@ function agentContainer(
     volumeMounts,
     upstream,
   }: Omit<ReturnType<typeof podJoinConfig>, "volumes"> & { upstream: readonly string[] },
+  { instances, ports, mode, forwarded, hasHooks }: ReturnType<typeof servingOf>,
   warn: (text: string) => void,
 ) {
   const mapOf = (name: string) => annotatedMap(pod, name, injection);
   const service = annotatedService(pod);
-  const instances =
-    service === undefined
-      ? []
-      : [
-          {
-            ...podInstanceSettings(
-              pod,
-              service,
-              (port) => evidentProtocol(pod, port, injection.services ?? []),
-              warn,
-            ),
-            ...mapOf("instance"),
-          },
-        ];
   const [followed] = instances.filter((one) => !("probe" in one));
   const probes = followed && agentProbesOf(pod, followed.ports[0]?.port ?? 0);
   if (probes?.needsKubelet && injection.pin === undefined) warn(ONLY_PORT);
-  const ports = instances.flatMap((one) => inboundPortsOf(one, portsOf(pod)));
   const { ownSeconds, drainSeconds } = gracePeriodOf(pod);
   const grace =
     service === undefined ? [] : [{ name: OWN_GRACE_VARIABLE, value: String(ownSeconds) }];
   const settings = {
     id: "$(POD_NAME).$(WEIR_NAMESPACE)",
     drainDeadline: `${drainSeconds}s`,
-    ...(isCaptured(pod) && { capture: true, captureAllow: ["$(HOST_IP)"] }),
+    ...(isCaptured(pod) && { capture: true }),
+    directAccess: mode,
     ...mapOf("settings"),
     ...(upstream.length > 0 && { upstream }),
     sidecar: {
@@ -295,6 +278,8 @@ function agentContainer(
       ...(pod.spec.dnsPolicy === "None" && { clusterDomain: injection.clusterDomain }),
       ...(ports.length > 0 && { inboundPorts: ports.map(({ containerPort }) => containerPort) }),
       ...probes,
+      ...(forwarded.length > 0 && { forwarded }),
+      ...(hasHooks && { nodeIp: "$(HOST_IP)" }),
     },
     instances,
   };
@@ -305,7 +290,7 @@ function agentContainer(
     image: injection.image,
     restartPolicy: "Always",
     args: ["agent", "--config-text", JSON.stringify(settings)],
-    env: [...fieldsOf(pod), ...env, ...grace],
+    env: [...fieldsOf(hasHooks), ...env, ...grace],
     ...(ports.length > 0 && { ports }),
     startupProbe: { ...probe("/started"), periodSeconds: 1, failureThreshold: 300 },
     ...(service !== undefined && {
@@ -321,8 +306,8 @@ function agentContainer(
   };
 }
 
-function fieldsOf(pod: Pod): object[] {
-  const fields = { ...FIELDS, ...(isCaptured(pod) && { HOST_IP: "status.hostIP" }) };
+function fieldsOf(needsNodeIp: boolean): object[] {
+  const fields = { ...FIELDS, ...(needsNodeIp && { HOST_IP: "status.hostIP" }) };
   return Object.entries(fields).map(([name, fieldPath]) => ({
     name,
     valueFrom: { fieldRef: { fieldPath } },
@@ -352,10 +337,13 @@ function annotatedMap(pod: Pod, name: string, { readYaml }: InjectionOptions): o
     "namespace",
     "stateDir",
     "service",
+    "captureAllow",
+    "closedPortsFile",
   ];
-  const apart = ["upstream", "capture"].find((key) => key in value);
-  if (apart !== undefined)
-    throw injectionError(`weir.mesh/${name} cannot set ${apart}; use weir.mesh/${apart}`);
+  const apart = { upstream: "upstream", capture: "capture", directAccess: "direct-access" };
+  for (const [key, annotation] of Object.entries(apart))
+    if (key in value)
+      throw injectionError(`weir.mesh/${name} cannot set ${key}; use weir.mesh/${annotation}`);
   const fixed = own.find((key) => key in value);
   if (fixed !== undefined) throw injectionError(`weir.mesh/${name} cannot set ${fixed} in a pod`);
   return value;

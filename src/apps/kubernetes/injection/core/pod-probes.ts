@@ -6,9 +6,6 @@ import {
   portNumber,
 } from "./pod.ts";
 
-/** The kubelet's probe headers. Programs use them to exempt probes from authentication and logging. */
-const KUBELET_HEADERS = { "user-agent": "kube-probe/1.30", accept: "*/*" };
-
 /** The maximum for the agent's `rise` and `fall` probe thresholds. */
 const MAX_THRESHOLD = 100;
 
@@ -31,17 +28,33 @@ export function agentProbesOf(pod: Pod, servicePort: number): AgentProbes {
   };
 }
 
-/** Converts one probe, with Kubernetes' defaults. @returns `undefined` for an exec probe or a probe of another host */
-function copyOf(container: Container, probe: ContainerProbe, isStartup: boolean) {
-  const { httpGet, grpc, tcpSocket } = probe;
+/**
+ * Returns what a probe or a hook sends, as the agent's settings.
+ * @param userAgent the kubelet's name, by which programs exempt its requests from authentication and logging
+ * @returns `undefined` for a command, or a request to another host
+ */
+export function probeTargetOf(
+  container: Container,
+  { httpGet, grpc, tcpSocket }: ContainerProbe,
+  userAgent: "kube-probe" | "kube-lifecycle",
+): { readonly port: number } | undefined {
   const port = portNumber(container, (httpGet ?? grpc ?? tcpSocket)?.port ?? 0);
   if (port === undefined || (httpGet ?? tcpSocket)?.host) return undefined;
   return {
-    container: container.name,
     port,
+    ...(httpGet && requestOf(httpGet, userAgent)),
+    ...(grpc && { grpc: escaped(grpc.service ?? "") }),
+  };
+}
+
+/** Converts one probe, with Kubernetes' defaults. */
+function copyOf(container: Container, probe: ContainerProbe, isStartup: boolean) {
+  const target = probeTargetOf(container, probe, "kube-probe");
+  if (target === undefined) return undefined;
+  return {
+    container: container.name,
+    ...target,
     ...(isStartup && { isStartup }),
-    ...(httpGet && requestOf(httpGet)),
-    ...(grpc && { grpc: grpc.service ?? "" }),
     ...(probe.initialDelaySeconds && { delay: `${probe.initialDelaySeconds}s` }),
     interval: `${probe.periodSeconds || 10}s`,
     timeout: `${probe.timeoutSeconds || 1}s`,
@@ -50,18 +63,24 @@ function copyOf(container: Container, probe: ContainerProbe, isStartup: boolean)
   };
 }
 
-function requestOf({
-  path = "/",
-  scheme,
-  httpHeaders,
-}: NonNullable<ContainerProbe["httpGet"]>): object {
+function requestOf(
+  { path = "/", scheme, httpHeaders }: NonNullable<ContainerProbe["httpGet"]>,
+  userAgent: string,
+): object {
   const given = new Map<string, string>();
   for (const { name, value } of httpHeaders ?? []) {
     const key = name.toLowerCase();
-    given.set(key, given.has(key) ? `${given.get(key)}, ${value}` : value);
+    given.set(key, given.has(key) ? `${given.get(key)}, ${escaped(value)}` : escaped(value));
   }
   const { host, ...others } = Object.fromEntries(given);
-  const headers = { ...KUBELET_HEADERS, ...others };
-  const http = path.replace(/^\/?/, "/").replaceAll(/[^\x21-\x7e]+/g, encodeURI);
+  const headers = { "user-agent": `${userAgent}/1.30`, accept: "*/*", ...others };
+  const http = escaped(path)
+    .replace(/^\/?/, "/")
+    .replaceAll(/[^\x21-\x7e]+/g, encodeURI);
   return { http, ...(host && { host }), ...(scheme === "HTTPS" && { tls: true }), headers };
+}
+
+/** The kubelet expands variables in the agent's arguments, but not in a probe. */
+function escaped(text: string): string {
+  return text.replaceAll("$", () => "$$");
 }

@@ -37,15 +37,18 @@ export interface Container {
   readonly args?: readonly string[] | null;
   readonly ports?: readonly ContainerPort[] | null;
   readonly lifecycle?: {
-    readonly preStop?: { readonly httpGet?: { readonly port?: unknown } } | null;
+    readonly postStart?: ContainerProbe | null;
+    readonly preStop?: ContainerProbe | null;
   } | null;
   readonly readinessProbe?: ContainerProbe | null;
+  readonly livenessProbe?: ContainerProbe | null;
   readonly startupProbe?: ContainerProbe | null;
   readonly restartPolicy?: string;
   readonly resources?: ContainerResources | null;
   readonly securityContext?: { readonly runAsUser?: number } | null;
 }
 
+/** A probe, or a lifecycle hook, which has no timing. */
 export interface ContainerProbe {
   readonly httpGet?: {
     readonly path?: string;
@@ -78,12 +81,15 @@ export interface ContainerPort {
 
 /** One operation of a JSON Patch (RFC 6902), with its path split into segments. `add` at an array index inserts. */
 export interface JsonPatchEdit {
-  readonly op: "add" | "replace";
+  readonly op: "add" | "replace" | "remove";
   readonly path: readonly (string | number)[];
-  readonly value: unknown;
+  readonly value?: unknown;
 }
 
 export const CAPTURE_CONTAINER = "weir-capture";
+
+/** The agent's port for the kubelet. */
+export const PROBE_PORT = 15_003;
 
 /** Reads `weir.mesh/NAME`. */
 export function weirAnnotationOf({ metadata }: Pod, name: string): string | undefined {
@@ -94,6 +100,10 @@ export function weirAnnotationOf({ metadata }: Pod, name: string): string | unde
 /** Returns the service that the pod's annotation names. An empty annotation means no service. */
 export function annotatedService(pod: Pod): string | undefined {
   return weirAnnotationOf(pod, "service") || undefined;
+}
+
+export function isCaptured(pod: Pod): boolean {
+  return weirAnnotationOf(pod, "capture") === "true";
 }
 
 /** The containers that run as long as the pod, apart from the agent. */

@@ -103,7 +103,7 @@ export function whyNotFollowed(service: ServiceObject | undefined): string | und
   return `a mesh without identities does not follow ${lost.join(", ")} of the Service ${service?.metadata.name}`;
 }
 
-/** A pod registers under one name, so calls to its other Services reach its application directly. */
+/** A pod registers under one name, so calls to its other Services arrive without an identity. */
 export function warnOfOtherServices(
   pod: Pod,
   services: readonly ServiceObject[],
@@ -118,7 +118,7 @@ export function warnOfOtherServices(
     .map(({ metadata }) => metadata.name);
   if (own !== undefined && others.length > 0)
     warn(
-      `it registers as ${own}, so calls to its other Services (${others.join(", ")}) go around the mesh, without mutual TLS`,
+      `it registers as ${own}, so calls to its other Services (${others.join(", ")}) go around the mesh, without mutual TLS, which a strict service refuses`,
     );
 }
 

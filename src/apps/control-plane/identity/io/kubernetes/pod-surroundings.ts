@@ -11,6 +11,7 @@ import {
 import {
   type KubernetesKind,
   type KubernetesObject,
+  NAMESPACE_KIND,
   objectKey,
 } from "../../../../../shared/kubernetes/core/object.ts";
 import { SERVICE_KIND } from "../../../../../shared/kubernetes/core/service-selector.ts";
@@ -22,12 +23,6 @@ import type {
 import { type KnownPod, type KnownService, knownService } from "./known-pod.ts";
 
 const NODE_KIND: KubernetesKind = { apiVersion: "v1", kind: "Node", plural: "nodes" };
-
-const NAMESPACE_KIND: KubernetesKind = {
-  apiVersion: "v1",
-  kind: "Namespace",
-  plural: "namespaces",
-};
 
 type Labels = Readonly<Record<string, string>>;
 
