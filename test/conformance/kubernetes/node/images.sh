@@ -10,7 +10,7 @@ chown 1000:1000 "$root/var/lib/weir"
 cp "$runtime/bin/busybox" "$root/bin"
 for tool in sh sleep test touch rm cat grep mv od sed; do ln -s busybox "$root/bin/$tool"; done
 ln -s /bin/busybox "$root/usr/bin/env"
-for program in "$node" "$nats"; do
+for program in "$node" "$nats" /usr/sbin/nft; do
   cp "$program" "$root/usr/local/bin"
   for library in $(ldd "$program" | grep -o '/[^ ]*'); do cp -L --parents "$library" "$root"; done
 done
@@ -21,7 +21,7 @@ printf '#!/bin/sh\nexec node %s "$@"\n' $main >"$root/usr/local/bin/weir"
 chmod +x "$root/usr/local/bin/weir"
 cp -r "$dist" "$home/dist"
 cd "$repository"
-cp package.json test/conformance/kubernetes/{mesh/{shop,store},several-nodes/{caller,server}}.ts "$home"
+cp package.json test/conformance/kubernetes/{mesh/{shop,store},several-nodes/{caller,server,vault,visitor}}.ts "$home"
 jq -r '.packages | del(."") | map_values(select(.dev != true)) | keys[]' package-lock.json |
   tar -c --ignore-failed-read --exclude='*.d.ts' --exclude='*.map' -T - 2>/dev/null | tar -x -C "$home"
 chmod -R a+rX "$root"

@@ -129,12 +129,14 @@ export class RealKubernetesNode {
     rmSync(join(this.folder, "kubelet.stopped"));
   }
 
-  /** Returns the pid of the first process in a pod's only container. */
-  pid(pod: string): number {
+  /** Returns the pid of the first process in a pod's container. @param argument tells several containers apart */
+  pid(pod: string, argument = ""): number {
     return findProcess(
       pod,
       (read) =>
-        /^NSpid:.*\t1$/m.test(read("status")) && read("environ").includes(`HOSTNAME=${pod}\0`),
+        /^NSpid:.*\t1$/m.test(read("status")) &&
+        read("environ").includes(`HOSTNAME=${pod}\0`) &&
+        read("cmdline").includes(argument),
     );
   }
 }

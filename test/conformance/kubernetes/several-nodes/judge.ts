@@ -37,7 +37,7 @@ export interface OperationFacts {
   readonly fault?: Fault | undefined;
   /** The earlier release follows neither a Service's fields nor the domain, so only its failed calls count. */
   readonly hasEarlierAgents?: true;
-  /** The Gateway is deleted, because in a strict mesh it cannot call pods without agents. */
+  /** The Gateway is deleted before its backends lose their agents. */
   readonly lacksGateway?: true;
   /** Whether a Service has pods with and without agents during the operation. */
   readonly changesAgents?: boolean;

@@ -5,6 +5,7 @@ import type { Fault, OperationFacts } from "./judge.ts";
 import { NODES, SIDES } from "./manifests.ts";
 import type { PodHistory } from "./pod-history.ts";
 import { CURRENT_RELEASE, type Site, STEP_TIMEOUT_MS } from "./site.ts";
+import { tryWaysIn, type WaysOutcome } from "./ways-in.ts";
 
 /** How long a node stays away after its pods have moved, so that the calls show the cluster without it. */
 const ABSENCE_MS = 8_000;
@@ -13,6 +14,8 @@ export interface Surroundings {
   readonly group: NodeGroup;
   readonly site: Site;
   readonly history: PodHistory;
+  /** Receives the outcome of the operation `ways-in`. */
+  readonly waysIn: WaysOutcome[];
 }
 
 export interface Operation
@@ -67,6 +70,12 @@ export const OPERATIONS: readonly Operation[] = [
         begin: ({ network }) => network.disconnect(),
         end: ({ network }) => network.connect(),
       }),
+  },
+  {
+    name: "ways-in",
+    async perform({ group, site, waysIn }) {
+      waysIn.push(await tryWaysIn(group, site));
+    },
   },
   { name: "label-removal", lacksGateway: true, perform: ({ site }) => site.removeAgents() },
   {

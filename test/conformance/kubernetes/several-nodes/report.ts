@@ -3,6 +3,7 @@ import { buildRunOutcome, type RunOutcome } from "../../../e2e/harness/scale.ts"
 import type { Call } from "./caller.ts";
 import type { ServiceVerdict, Verdict } from "./judge.ts";
 import type { Side } from "./manifests.ts";
+import type { WaysOutcome } from "./ways-in.ts";
 
 /** The number of calls that a shortfall quotes. The nodes' files have the others. */
 const QUOTED_CALLS = 3;
@@ -29,6 +30,7 @@ export function describeVerdict({ facts, services }: Verdict): string {
 export function summarise(
   nodes: number,
   verdicts: readonly Verdict[],
+  waysIn: readonly WaysOutcome[],
   problems: readonly string[],
 ): RunOutcome {
   const services = verdicts.flatMap((verdict) => verdict.services);
@@ -38,11 +40,13 @@ export function summarise(
     [`requests_${side}`]: total((one) => one[side].calls.length),
     [`failed_${side}`]: total((one) => one[side].failed.length),
   });
+  const openWays = waysIn.flatMap(({ bypassed }) => bypassed);
   const figures = {
     nodes,
     operations: verdicts.length,
     worse_than_plain: total(({ isWorse }) => Number(isWorse)),
-    bypassed: total(({ bypassed }) => bypassed.length),
+    ways: waysIn.flatMap(({ ways }) => ways).length,
+    bypassed: total(({ bypassed }) => bypassed.length) + openWays.length,
     reported_moves: total(({ reported }) => reported.length),
     ...sideFigures("plain"),
     ...sideFigures("injected"),
@@ -50,7 +54,11 @@ export function summarise(
   const shortfalls = verdicts.flatMap(({ facts, services, doubts }) =>
     [...doubts, ...services.flatMap(shortfallsOf)].map((line) => `${facts.name}: ${line}`),
   );
-  return buildRunOutcome("kubernetes-nodes", figures, [...problems, ...shortfalls]);
+  const ofWays = [
+    ...openWays.map((way) => `a refused caller got in by ${way}`),
+    ...waysIn.flatMap((one) => one.problems),
+  ].map((line) => `ways-in: ${line}`);
+  return buildRunOutcome("kubernetes-nodes", figures, [...problems, ...shortfalls, ...ofWays]);
 }
 
 function shortfallsOf({ service, plain, injected, bypassed, isWorse }: ServiceVerdict): string[] {

@@ -19,6 +19,7 @@ import { OPERATIONS, type Operation, type Surroundings } from "./operations.ts";
 import { PodHistory } from "./pod-history.ts";
 import { describeVerdict, summarise } from "./report.ts";
 import { CHART_PATH, CURRENT_RELEASE, Site } from "./site.ts";
+import type { WaysOutcome } from "./ways-in.ts";
 
 /** The commit from which the chart is upgraded. */
 const EARLIER_COMMIT = "719327a3f";
@@ -86,8 +87,9 @@ export function scenario(
 
     const verdicts: Promise<Verdict>[] = [];
     const problems: string[] = [];
+    const waysIn: WaysOutcome[] = [];
     for (const operation of OPERATIONS.filter(({ name }) => names.includes(name))) {
-      const facts = await perform(operation, { group, site, history }, problems);
+      const facts = await perform(operation, { group, site, history, waysIn }, problems);
       // The next operation begins at once, so that every call belongs to an operation.
       const judged = delay(RECORDED_MS).then(() => {
         const changesAgents = CHANGING_AGENTS.includes(facts.name);
@@ -105,7 +107,7 @@ export function scenario(
       verdicts.push(judged);
       if (problems.length > 0) break;
     }
-    return summarise(group.nodes.length, await Promise.all(verdicts), problems);
+    return summarise(group.nodes.length, await Promise.all(verdicts), waysIn, problems);
   });
 }
 
@@ -117,6 +119,7 @@ async function perform(
 ): Promise<OperationFacts> {
   const { site } = surroundings;
   const hasAgents = operation.startsPlain !== true;
+  if (CHANGING_AGENTS.includes(operation.name)) await site.permitPlainCallers();
   // The state differs only if the operation before this one was not chosen.
   if (site.hasAgents !== hasAgents) {
     await (hasAgents ? site.restart(true) : site.removeAgents());

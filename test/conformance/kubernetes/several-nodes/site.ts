@@ -76,7 +76,17 @@ export class Site {
     this.#image = image;
   }
 
-  /** Starts to replace the injected pods with plain ones. A Gateway in a strict mesh cannot call those, so it goes first. */
+  /** Applies one of Weir's resources as the operator, and waits until it is in force. */
+  async applyResource(resource: object): Promise<void> {
+    await this.#weir(["apply", "--file=-", "--wait"], JSON.stringify(resource));
+  }
+
+  /** Admits plain callers, as the manual says to do while only some pods have agents. */
+  async permitPlainCallers(): Promise<void> {
+    await this.#weir(["security", "permissive"]);
+  }
+
+  /** Starts to replace the injected pods with plain ones. The Gateway goes first, as the manual says. */
   async removeAgents(): Promise<void> {
     const objects = ["gateway/edge", "httproute/edge"];
     await this.#cluster.kubectl([
@@ -191,6 +201,20 @@ export class Site {
         throw new Error(`${cause.message}: ${last.join("; ")}`, { cause });
       },
     );
+  }
+
+  /** Runs a command in the first replica's pod. A new pod needs a new operator identity. */
+  async #weir(args: readonly string[], input = ""): Promise<void> {
+    const exec = ["exec", "--stdin", "--namespace=weir", "weir-server-0", "--", "weir"];
+    const identity = "--identity=/var/run/weir";
+    await this.#cluster.kubectl([
+      ...exec,
+      "init",
+      "--state-dir=/var/lib/weir",
+      "--replace",
+      identity,
+    ]);
+    await this.#cluster.kubectl([...exec, ...args, identity], input);
   }
 
   #helm(verb: string, ...args: string[]): Promise<string> {
