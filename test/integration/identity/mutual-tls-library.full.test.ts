@@ -33,6 +33,17 @@ async function joinedLibraries() {
   return { cluster, web, orders, identities: [ofWeb, ofOrders] as const };
 }
 
+async function applyRoute(
+  cluster: Awaited<ReturnType<typeof startSecureCluster>>,
+  spec: string,
+): Promise<void> {
+  const name = { kind: "Route", namespace: "default", name: "orders" };
+  const resources = [{ name, spec, etag: "", revision: 0n, changedAt: undefined, changedBy: "" }];
+  await cluster
+    .api()
+    .resources.applyResources({ resources, validateOnly: false, requestId: "", sources: [] });
+}
+
 test("a program that uses the library serves and sends requests with its own identity", async () => {
   const { cluster, web, orders } = await joinedLibraries();
   const { port } = await aServer(echoRequestAsJson);
@@ -77,11 +88,7 @@ test("the library's inbound port applies guards, and its calls explain a rewrite
       { matches: under("/keys"), backends: [{ subset: { a: "keys" } }] },
     ],
   });
-  const name = { kind: "Route", namespace: "default", name: "orders" };
-  const resources = [{ name, spec, etag: "", revision: 0n, changedAt: undefined, changedBy: "" }];
-  await cluster
-    .api()
-    .resources.applyResources({ resources, validateOnly: false, requestId: "", sources: [] });
+  await applyRoute(cluster, spec);
   const direct = async (headers: Record<string, string> = {}): Promise<number | undefined> => {
     const options = {
       ...identities[0].svids()[0],
@@ -101,6 +108,23 @@ test("the library's inbound port applies guards, and its calls explain a rewrite
     return text.includes('"url":"/files/a"') && JSON.parse(text);
   });
   expect(Object.keys(headers).filter((one) => one.includes("weir"))).toEqual(["x-weir-caller"]);
+}, 60_000);
+
+test("a gRPC channel's exempt call passes the instance's guard after a rewrite", async () => {
+  const { cluster, orders } = await joinedLibraries();
+  const [{ port }] = await startGrpcEchoServers("ok");
+  await orders.register({ service: "orders", port, defaults: { protocol: "grpc" } });
+  const matches = [{ path: { prefix: "/weir.test.Echo" } }];
+  const guards = [{ except: matches, networks: { allow: ["192.0.2.0/24"] } }];
+  const rules = [{ matches, rewrite: { prefix: "/weir.test.Missing" } }];
+  await applyRoute(cluster, JSON.stringify({ guards, rules }));
+  const client = new EchoClient("weir://web/orders");
+  const answer = await waitUntil("the call is rewritten", async () => {
+    const text = await client.say();
+    return text !== "ok" && text;
+  });
+  // UNIMPLEMENTED comes from the application, whereas the guard would return PERMISSION_DENIED.
+  expect(answer).toMatch(/^12: /);
 }, 60_000);
 
 test.each(["grpc", "http1"] as const)(
