@@ -14,6 +14,7 @@ import { runSessionCookieTest } from "./balancing/session-cookies.ts";
 import { runSmallFleetTest } from "./balancing/small-fleet.ts";
 import { runCallersTest } from "./callers/callers.ts";
 import { runClientContractTest } from "./clients/clients.ts";
+import { runClosedTest } from "./closed/closed.ts";
 import { runNatsOutageTest } from "./cluster/nats-outage.ts";
 import { runPartitionTest } from "./cluster/partition.ts";
 import { runRebalanceTest } from "./cluster/rebalance.ts";
@@ -66,6 +67,7 @@ const RUNS: Readonly<
 > = {
   deploy: runDeployTest,
   docker: (_, say) => runDockerTest(say),
+  closed: ({ only }, say) => runClosedTest(only, say),
   "compose-stacks": ({ only }, say) => runComposeStacks(only, say),
   kill: runKillTest,
   headless: runControlPlaneOutage,

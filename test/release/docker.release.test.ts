@@ -9,6 +9,8 @@ testRun("compose:test", [DOCKER_ENGINE]);
 
 testRun("e2e docker", [ROOT, DOCKER_ENGINE, ...programs("ip", "nft")]);
 
+testRun("e2e closed", [ROOT, DOCKER_ENGINE, ...programs("ip", "nft", "curl")]);
+
 testRun(
   "e2e compose-stacks",
   [ROOT, DOCKER_ENGINE, ...programs("dockerd", "nft", "curl", "traefik")],

@@ -26,11 +26,11 @@ export interface Hosts {
   readonly second: Shell;
 }
 
-/** Builds the images, and links a new network namespace to that of the engine. The current fixture removes both. */
-export async function prepareHosts(): Promise<Hosts> {
-  const [, socket] = /^unix:\/\/(.+)$/.exec(process.env["DOCKER_HOST"] ?? "") ?? [];
-  if (socket === undefined)
-    throw new Error("set DOCKER_HOST to the unix:// socket of an engine that this run may change");
+/** Makes a scratch folder with the `weir` command. Its shells act as the operator whose identity is in `operator`. */
+export function prepareShells(variables: Readonly<Record<string, string>> = {}): {
+  readonly folder: string;
+  shellIn(namespace: string, cwd: string): Shell;
+} {
   const fixture = Fixture.current;
   const folder = fixture.newFolder();
   writeFileSync(
@@ -41,7 +41,7 @@ export async function prepareHosts(): Promise<Hosts> {
   const env = {
     ...process.env,
     PATH: `${folder}:${process.env["PATH"]}`,
-    DOCKER_SOCKET: socket,
+    ...variables,
     WEIR_SERVER: CONTROL_PLANE,
     WEIR_IDENTITY: join(folder, "operator"),
     no_proxy: "*",
@@ -63,6 +63,16 @@ export async function prepareHosts(): Promise<Hosts> {
     };
     return { start, run };
   };
+  return { folder, shellIn };
+}
+
+/** Builds the images, and links a new network namespace to that of the engine. The current fixture removes both. */
+export async function prepareHosts(): Promise<Hosts> {
+  const [, socket] = /^unix:\/\/(.+)$/.exec(process.env["DOCKER_HOST"] ?? "") ?? [];
+  if (socket === undefined)
+    throw new Error("set DOCKER_HOST to the unix:// socket of an engine that this run may change");
+  const fixture = Fixture.current;
+  const { folder, shellIn } = prepareShells({ DOCKER_SOCKET: socket });
   const own = shellIn("/proc/self/ns/net", import.meta.dirname);
   if (
     (await own.run(

@@ -1,0 +1,109 @@
+import { join } from "node:path";
+import { Fixture } from "../../support/harness/fixture.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { prepareHosts } from "../docker/hosts.ts";
+import { FORGED, PATIENCE } from "./callers.ts";
+import { curlWay, type Site, type Way } from "./site.ts";
+
+const COMPOSE = `docker compose -f "${join(import.meta.dirname, "compose.yaml")}"`;
+
+const WEIR = "docker compose -f weir-secure.yaml";
+
+const FETCH = `node -e 'fetch(process.argv[1], { signal: AbortSignal.timeout(3000) }).finally(() => process.exit())'`;
+
+/** The service runs in a container that also has its project's network and a published port. */
+export async function prepareDocker(): Promise<Site> {
+  const { second: callers, docker: destination, example } = await prepareHosts();
+  const fixture = Fixture.current;
+  fixture.defer(() => example.run(`${WEIR} down --volumes; docker network rm -f weir-mesh`));
+  fixture.defer(async () => {
+    await destination.run(`${COMPOSE} down -t 0`);
+    await destination.run(
+      "for family in inet bridge; do nft delete table $family weir_ports_docker || true; done",
+    );
+  });
+  const addressOf = (network: string, field = "IPAddress"): Promise<string> =>
+    destination.run(
+      `docker inspect -f '{{(index .NetworkSettings.Networks "${network}").${field}}}' weir-closed-orders-1`,
+    );
+  const site: Site = {
+    callers,
+    destination,
+    async start() {
+      await example.run(
+        `AGENT_TOKEN=$(weir token create --service orders --service web --service stranger) ${WEIR} up --wait agent`,
+      );
+      await destination.run(`${COMPOSE} up -d; ip addr add fd86::1/64 dev weir-e2e nodad`);
+      await callers.run(
+        "ip addr add fd86::2/64 dev eth0 nodad; for network in 10.85.0.0/24 10.87.0.0/16; do ip route add $network via 10.86.0.1; done",
+      );
+    },
+    directWays: async () => [
+      curlWay("published port", false, "http://10.86.0.1:18080/"),
+      curlWay("published port, forged caller", false, "http://10.86.0.1:18080/", FORGED),
+      curlWay("published port over IPv6", false, "http://[fd86::1]:18080/"),
+      curlWay(
+        "routed to the project's network",
+        false,
+        `http://${await addressOf("weir-closed_default")}:8080/`,
+      ),
+      curlWay("routed to weir-mesh", false, `http://${await addressOf("weir-mesh")}:8080/`),
+    ],
+    async localWays() {
+      const around = {
+        "the project's network": `${await addressOf("weir-closed_default")}:8080`,
+        "the project's network over IPv6": `[${await addressOf("weir-closed_default", "GlobalIPv6Address")}]:8080`,
+        "the published port": "10.86.0.1:18080",
+        "the published port at its network's gateway": "10.85.0.1:18080",
+      };
+      const through = {
+        "the service's name": "orders:8080",
+        "the mesh name": "orders.weir:8080",
+        "the container's name": "weir-closed-orders-1:8080",
+      };
+      const all = Object.entries({ ...through, ...around });
+      return [
+        ...["stranger", "outsider"].flatMap((caller) =>
+          all.map(([name, host]) => containerWay(caller, name, false, `${host}/`)),
+        ),
+        containerWay(
+          "stranger",
+          "the address on weir-mesh",
+          false,
+          `${await addressOf("weir-mesh")}:8080/`,
+        ),
+        ...Object.entries(through).map(([name, host]) =>
+          containerWay("web", name, true, `${host}/`),
+        ),
+        ...all.map(([name, host]) =>
+          containerWay("web", `${name}, guarded path`, false, `${host}/admin`),
+        ),
+      ];
+    },
+    arrived: async () =>
+      JSON.parse(
+        await destination.run(`curl -sf http://${await addressOf("weir-mesh")}:8080/arrived`),
+      ),
+    stopAgent: async (signal) =>
+      void (await example.run(signal === "SIGKILL" ? `${WEIR} kill agent` : `${WEIR} stop agent`)),
+    async startAgent(closesPorts) {
+      const override = `{ services: { agent: { environment: { WEIR_DIRECT_ACCESS: open } } } }`;
+      await example.run(
+        closesPorts ? `${WEIR} start agent` : `echo '${override}' | ${WEIR} -f - up --wait agent`,
+      );
+    },
+    async restartApplication() {
+      await destination.run(`${COMPOSE} up -d --force-recreate orders`);
+      await waitUntil("the application listens", site.arrived, PATIENCE);
+    },
+  };
+  return site;
+}
+
+function containerWay(caller: string, name: string, isPermitted: boolean, url: string): Way {
+  return {
+    name: `container ${caller}, ${name}`,
+    isPermitted,
+    command: (query) => `docker exec weir-closed-${caller}-1 ${FETCH} "http://${url}?${query}"`,
+  };
+}

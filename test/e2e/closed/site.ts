@@ -1,0 +1,37 @@
+import type { Shell } from "../docker/hosts.ts";
+
+/** One attempt to reach the restricted service. */
+export interface Way {
+  readonly name: string;
+  /** Whether the manual says that this caller gets in. */
+  readonly isPermitted: boolean;
+  /** Returns the shell command. @param query must become the query string of the request */
+  command(query: string): string;
+}
+
+/** Where the restricted service runs. */
+export interface Site {
+  /** The machine of the callers and of the control plane, at 10.86.0.2. */
+  readonly callers: Shell;
+  /** The machine of the service, at 10.86.0.1. */
+  readonly destination: Shell;
+  /** Starts the application and its agent. */
+  start(): Promise<void>;
+  /** The ways that skip the mesh, as the callers' machine tries them. */
+  directWays(): Promise<Way[]>;
+  /** The ways that begin on the service's machine. */
+  localWays(): Promise<Way[]>;
+  /** Returns the `way` of each request that the application has received. */
+  arrived(): Promise<string[]>;
+  stopAgent(signal: "SIGTERM" | "SIGKILL"): Promise<void>;
+  /** @param closesPorts whether the agent may change the firewall */
+  startAgent(closesPorts: boolean): Promise<void>;
+  restartApplication(): Promise<void>;
+}
+
+export const CURL = "curl -s -m 3 -o /dev/null --path-as-is";
+
+/** @param url the URL without its query string @param flags further flags of curl */
+export function curlWay(name: string, isPermitted: boolean, url: string, flags = ""): Way {
+  return { name, isPermitted, command: (query) => `${CURL} ${flags} "${url}?${query}"` };
+}
