@@ -1,5 +1,6 @@
 /** The proxy for local applications, which the standalone agent, the sidecar and each entry of `programs` run. */
 
+import type { PortBlocker } from "../../../proxy/direct-access.ts";
 import type { EndpointPools } from "../../../proxy/relay/endpoint-pools.ts";
 import { ANY_HOST } from "../../../routing/core/match.ts";
 import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
@@ -70,7 +71,13 @@ export async function openApplication(
   let upstreams: Upstreams | undefined;
   // Registered first, so it runs after the proxy has closed: open connections still need the capture rules.
   cleanup.defer(() => upstreams?.stop());
-  const { proxy, pools, prepare: prepareProxy } = await openProxy(first, runtime, options, cleanup);
+  const portBlocker =
+    first.capture && !traits.isInPod ? blockerOfCapture(() => upstreams) : options.portBlocker;
+  const {
+    proxy,
+    pools,
+    prepare: prepareProxy,
+  } = await openProxy(first, runtime, { ...options, portBlocker }, cleanup);
   const servicePorts = new ServicePortManager(
     proxy.plane,
     systemClock,
@@ -136,6 +143,18 @@ export async function openApplication(
       await prepare(settings, change);
       return reloaded;
     },
+  };
+}
+
+/** `--capture` keeps the ports closed by itself, and its agent may lack the privileges for further rules. */
+function blockerOfCapture(upstreams: () => Upstreams | undefined): PortBlocker {
+  return {
+    block: async (wanted) =>
+      new Set(
+        upstreams()?.isCaptureInForce
+          ? wanted.flatMap((one) => (one.isPortClosed ? one.key : []))
+          : [],
+      ),
   };
 }
 

@@ -63,6 +63,10 @@ export class Upstreams {
     this.#capture = new CaptureRuleManager(options.log);
   }
 
+  get isCaptureInForce(): boolean {
+    return this.#capture.isInForce;
+  }
+
   /** Finds the address of each upstream, without changing anything. @throws MeshError */
   async place(config: ApplicationConfig, change: ConfigChange): Promise<PlacedUpstream[]> {
     const placing = placingOf(config, this.#salt);

@@ -36,12 +36,16 @@ export function captureRules({
   const redirects = upstreams.flatMap(({ names, address, port, listen = "" }) =>
     names.length === 0 ? [] : redirect(address, port, splitHostPort(listen).host),
   );
-  const ports = `tcp dport { ${[...new Set(closedPorts)].join(", ")} }`;
-  const exceptions = allowed.map(
-    (network) => `${network.includes(":") ? "ip6" : "ip"} saddr ${network} ${ports} accept`,
-  );
-  const closing =
-    closedPorts.length === 0 ? [] : [...exceptions, `iif != "lo" ${ports} reject with tcp reset`];
+  const closingAt = (field: string): string[] => {
+    const ports = `${field} { ${[...new Set(closedPorts)].join(", ")} }`;
+    const exceptions = allowed.map(
+      (network) => `${network.includes(":") ? "ip6" : "ip"} saddr ${network} ${ports} accept`,
+    );
+    return closedPorts.length === 0
+      ? []
+      : [...exceptions, `iif != "lo" ${ports} reject with tcp reset`];
+  };
+  const closing = closingAt("tcp dport");
   const proofAddress = loopbackAddress([table, ...redirects, ...closing].join());
   const script = [
     `table inet ${table}`,
@@ -52,6 +56,12 @@ export function captureRules({
       redirect(proofAddress, RULES_CHECK_PORT, proofAddress),
     ]),
     ...nftChain("own_ports", "filter hook input priority 0", closing),
+    // A port that Docker publishes never reaches the input hook.
+    ...nftChain(
+      "published",
+      "filter hook forward priority -10",
+      closingAt("ct status dnat ct direction original meta l4proto tcp ct original proto-dst"),
+    ),
     "}\n",
   ];
   return { table, script: script.join("\n"), proofAddress };

@@ -82,6 +82,11 @@ export class CaptureRuleManager {
     });
   }
 
+  /** Whether the latest check has found the rules in force. */
+  get isInForce(): boolean {
+    return this.#rules !== undefined && !this.#isGone;
+  }
+
   /** Stops checking and restoring the rules, without removing them. */
   stopChecking(): void {
     this.#isChecking = false;

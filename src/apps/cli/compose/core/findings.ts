@@ -191,7 +191,7 @@ function accessRules({ members, namespace, project, isMeshOnly }: Plan): Rule[] 
     [
       "shared-networks",
       sharesNetwork,
-      `Direct connections on shared networks bypass access rules. ${isMeshOnly ? "The remaining networks have traffic that the mesh cannot carry." : "--mesh-only removes the networks that the mesh can replace."}`,
+      `Direct connections on shared networks bypass access rules until the agent has closed the ports of a new container. ${isMeshOnly ? "The remaining networks have traffic that the mesh cannot carry." : "--mesh-only removes the networks that the mesh can replace."}`,
     ],
     [
       "published-ports",
