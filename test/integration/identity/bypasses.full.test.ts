@@ -23,6 +23,7 @@ async function aMesh() {
     )
     .line(/gRPC API/, PATIENCE);
   const token = await waitUntil(
+    "a token",
     () => callers.run("weir token create --service orders --uses 9"),
     PATIENCE,
   );

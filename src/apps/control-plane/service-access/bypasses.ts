@@ -1,5 +1,10 @@
 import type { Bypass } from "../../../api/callers.ts";
-import { enforcesAccess, enforcesGuards } from "../../../shared/core/agent-labels.ts";
+import {
+  enforcesAccess,
+  enforcesGuards,
+  GUARDS_HTTP_ONLY,
+  GUARDS_LABEL,
+} from "../../../shared/core/agent-labels.ts";
 import { directAccessOf } from "../../../shared/core/direct-access.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
@@ -16,6 +21,8 @@ export interface ServiceBypasses {
 const NO_AGENT = "it is behind no agent that has joined the mesh";
 const OWN_TLS = "its application terminates mutual TLS itself, and so applies no rules";
 const NO_GUARDS = "its agent or library does not apply the guards of the Route";
+const TCP_PORT =
+  "it has a port that is registered as tcp, where the guards of the Route cannot apply";
 const UNKNOWN =
   "its agent or library has not confirmed that the application's own ports are closed";
 
@@ -37,7 +44,7 @@ export function findBypasses(
     if (!speaksMeshTls(endpoint))
       return hasRules || rules.isPlaintext(endpoint) ? way(NO_AGENT) : undefined;
     if (!enforcesAccess(endpoint)) return hasRules ? way(OWN_TLS) : undefined;
-    return isGuarded && !enforcesGuards(endpoint) ? way(NO_GUARDS) : directWayInto(endpoint);
+    return (isGuarded && wayAroundGuards(endpoint)) || directWayInto(endpoint);
   };
   // The callers enforce the rules of an external service.
   const restricted = hasRules || isStrict ? endpoints.filter(({ external }) => !external) : [];
@@ -48,6 +55,11 @@ export function findBypasses(
     }),
     firewalledCount: restricted.filter((one) => directAccessOf(one)?.state === "firewalled").length,
   };
+}
+
+function wayAroundGuards(endpoint: Endpoint): Way | undefined {
+  if (enforcesGuards(endpoint)) return undefined;
+  return way(endpoint.metadata.get(GUARDS_LABEL) === GUARDS_HTTP_ONLY ? TCP_PORT : NO_GUARDS);
 }
 
 function directWayInto(endpoint: Endpoint): Way | undefined {
