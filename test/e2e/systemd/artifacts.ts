@@ -22,7 +22,7 @@ import { checkOutCommit } from "../upgrade/upgrade-release.ts";
 
 const OLD_COMMIT = "05138394";
 const CACHE = repositoryFile("node_modules/.cache/weir-systemd");
-const INCLUDED = "systemd,systemd-sysv,dbus,sudo,curl,iproute2,procps,busybox,libatomic1";
+const INCLUDED = "systemd,systemd-sysv,dbus,sudo,curl,iproute2,procps,busybox,libatomic1,nftables";
 
 const run = promisify(execFile);
 
@@ -35,7 +35,7 @@ export interface ContainerArtifacts {
 
 /** Builds whatever is not cached. */
 export async function buildArtifacts(stage: Stage): Promise<ContainerArtifacts> {
-  const image = await cached(stage, "bookworm", (target) =>
+  const image = await cached(stage, "bookworm-nftables", (target) =>
     run("debootstrap", ["--variant=minbase", `--include=${INCLUDED}`, "bookworm", target]),
   );
   const oldPackages = await cached(stage, OLD_COMMIT, (target) => {

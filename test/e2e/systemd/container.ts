@@ -16,7 +16,7 @@ echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
 chown ann /backup
 ln -s /packages/new /home/ann/dist.packages
 echo orders >/srv/index.html
-printf '#!/bin/sh\\nexec busybox httpd -f -p 127.0.0.1:$2 -h /srv\\n' >/usr/local/bin/orders
+printf '#!/bin/sh\\nexec busybox httpd -f -p $2 -h /srv\\n' >/usr/local/bin/orders
 chmod 755 /usr/local/bin/orders`;
 
 /** The boot script. It runs in its own mount namespace, so the overlay disappears with the container. */

@@ -27,6 +27,7 @@ const ALL_ACTIVE = "! systemctl list-units 'weir-*' --state=failed,activating | 
 const PHASES = [
   install,
   upgrade,
+  closePorts,
   restartOnlyInstance,
   reboot,
   cutPower,
@@ -141,6 +142,18 @@ async function upgrade({ machines, operator }: Site): Promise<void> {
   await operator.follow("diagnose", [a]);
 }
 
+/** The application listens on all addresses, and only the units' defaults keep other machines away from it. */
+async function closePorts({ machines: [a, b], operator }: Site): Promise<void> {
+  const direct = `curl -fsS --max-time 5 http://${b.ip}:8080/`;
+  await operator.run(a, `weir security; ! ${direct}`, /^the mesh is strict/);
+  await operator.run(b, "curl -fsS http://127.0.0.1:8080/", /orders/);
+  await operator.run(a, "weir security permissive");
+  await operator.until(a, direct, /orders/);
+  await operator.run(a, `weir security strict --force; ! ${direct}`, /^the mesh is strict/);
+  await operator.run(b, "sudo nft flush ruleset");
+  await operator.until(a, `! ${direct}`);
+}
+
 /** A restart of the only instance must lose no request, and requests must fail at once after a stop. */
 async function restartOnlyInstance({ machines, operator, load }: Site): Promise<void> {
   const [a, b, c] = machines;
@@ -169,6 +182,7 @@ async function reboot({ machines, operator, load }: Site): Promise<void> {
     await operator.run(machine, ALL_ACTIVE);
     await operator.verify(machines);
   }
+  await operator.run(machines[0], `! curl -fsS --max-time 5 http://${machines[1].ip}:8080/`);
 }
 
 /** Cuts power to all machines. The first machine to boot has no quorum, and must not enter a restart loop. */
@@ -268,6 +282,7 @@ async function handleTheft({ spares, operator, load }: Site): Promise<void> {
  */
 async function uninstall({ machines: [, b], operator }: Site): Promise<void> {
   await operator.follow("uninstall", [b]);
+  await operator.run(b, "! sudo nft list tables | grep weir");
   await operator.run(
     b,
     "! sudo find /etc/weir /var/lib /var/lib/private -maxdepth 1 -name 'weir*' | grep weir",
