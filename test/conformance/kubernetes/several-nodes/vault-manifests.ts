@@ -10,7 +10,7 @@ export const ARRIVALS_FILE = `${CALLS_FOLDER}/arrivals.txt`;
 export const HOOK_WAY = "pre-stop";
 
 /** `friend` is the only permitted caller. `latecomer` makes its first call while the control plane is down. */
-export const VISITORS = ["friend", "stranger", "latecomer", "outsider"] as const;
+const VISITORS = ["friend", "stranger", "latecomer", "outsider"] as const;
 
 export type Visitor = (typeof VISITORS)[number];
 
