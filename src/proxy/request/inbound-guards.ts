@@ -81,7 +81,11 @@ export class InboundGuards {
       if (this.#runsDelegated(admitted, view, [])) this.#outcomes.passed(admitted);
       return;
     }
-    const facts = { caller: () => callerOf(exchange), isServedHere: this.#isServedHere };
+    const facts = {
+      caller: () => callerOf(exchange),
+      isFromProxy: exchange.caller?.isProxy === true,
+      isServedHere: this.#isServedHere,
+    };
     const check = withinMatchBudget(() => checkArrival(rules, arrivalOf(exchange), view, facts));
     if (check === undefined) {
       this.#outcomes.refused(admitted, UNCLEAR_PATH);

@@ -16,7 +16,7 @@ import type { RouteSpec } from "./route-spec.ts";
 import type { ServiceRules } from "./service-rules.ts";
 
 const networks = { allow: ["10.0.0.0/8"] };
-const FACTS = { caller: () => "", isServedHere: () => true };
+const FACTS = { caller: () => "", isFromProxy: true, isServedHere: () => true };
 
 const rule = fc.record(
   {

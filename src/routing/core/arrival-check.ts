@@ -1,6 +1,6 @@
 /** Finds the filters that a request must pass at an instance, whatever its caller has done or skipped. */
 import { guardedHandling, guardsAfterRewrites } from "./guard-checks.ts";
-import { headersSetBy } from "./guarded-route.ts";
+import { credentialHeadersOf, headersSetBy } from "./guarded-route.ts";
 import { buildHeaderChanges, combineHeaderChanges, type HeaderChanges } from "./message-changes.ts";
 import type { RouteRequest } from "./request-match.ts";
 import type { RequestView } from "./request-view.ts";
@@ -17,6 +17,8 @@ export interface RequestWithPath extends RouteRequest {
 export interface ArrivalFacts {
   /** Returns the service in the caller's certificate; `""` without one. */
   readonly caller: () => string;
+  /** Whether the caller is a proxy with an identity, so that no application has written the view. */
+  readonly isFromProxy: boolean;
   /** Whether a backend of the service's Route can send requests to this port of this instance. */
   readonly isServedHere: (backend: Backend, rule: CompiledRule) => boolean;
 }
@@ -62,7 +64,12 @@ export function checkArrival(
   check ??= checkUnrouted(rules, arrived, facts);
   if (check === undefined) return undefined;
   // Another Route may have removed a credential. It proves itself, and the application sees no other one in its place.
-  const removed = [...claims].filter(([name]) => arrived.header(name) === "");
+  // Other headers, such as a tenant's name, could change the question that an authentication service answers.
+  const removed = [...claims].filter(
+    ([name]) =>
+      arrived.header(name) === "" &&
+      (facts.isFromProxy || credentialHeadersOf(rules.spec).includes(name)),
+  );
   return { ...check, request: withClaims(check.request, new Map(removed)) };
 }
 

@@ -100,6 +100,12 @@ export function judgedHeadersOf({ rules = [], guards = [] }: RouteSpec): string[
   return [...new Set([...matched, ...read].map((name) => name.toLowerCase()))];
 }
 
+/** Returns the request headers that are known to hold credentials. The names are in lower case. */
+export function credentialHeadersOf({ rules = [], guards = [] }: RouteSpec): string[] {
+  const ofTokens = [...guards, ...rules].flatMap(({ jwt }) => (jwt ? tokenHeaderOf(jwt) : []));
+  return [...CREDENTIALS, ...ofTokens.map((name) => name.toLowerCase())];
+}
+
 function tokenHeaderOf({ from = "header:authorization" }: JwtSpec): string {
   return from.startsWith("cookie:") ? "cookie" : from.slice("header:".length);
 }

@@ -361,3 +361,28 @@ test("a mirrored copy passes the guards as its original does", async () => {
   await waitUntil("the copy has arrived", () => shadow.last()?.url === "/files/a");
   expect(shadow.last()?.headers).not.toHaveProperty("x-weir-view");
 });
+
+test("only a proxy can show an authentication service a header that the application does not get", async () => {
+  const app = await anApp();
+  const { mesh, viaTcp, gateway } = await aGuardedPair(app.port);
+  const auth = await aServer(({ headers }, response) => {
+    const isAllowed = headers["x-tenant"] === "own" && headers.cookie === "session=1";
+    response.writeHead(isAllowed ? 200 : 401).end();
+  });
+  await mesh.agent(
+    await ca.identity("auth"),
+    `instances: [{ service: auth, port: ${auth.port}, probe: { none: true } }]`,
+  );
+  await mesh.apply("Route", {
+    guards: [{ externalAuth: { service: "auth", allowedHeaders: ["x-tenant"] } }],
+  });
+  const [tenant, cookie] = [{ "x-tenant": "own" }, { cookie: "session=1" }];
+  const claiming = (headers: Headers) => forged({ headers: Object.entries(headers) });
+  await waitUntil("the service is known", async () => (await viaTcp("/")) === 401);
+  const viaGateway = await gateway({ requestHeaders: { remove: ["x-tenant"] } });
+  expect([
+    await viaTcp("/", { ...cookie, ...claiming(tenant) }),
+    await viaTcp("/", { ...tenant, ...claiming(cookie) }),
+    await viaGateway("/", { ...tenant, ...cookie }),
+  ]).toEqual([401, 200, 200]);
+});
