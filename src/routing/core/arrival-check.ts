@@ -3,6 +3,7 @@ import { guardedHandling, guardsAfterRewrites } from "./guard-checks.ts";
 import { credentialHeadersOf, headersSetBy } from "./guarded-route.ts";
 import { buildHeaderChanges, combineHeaderChanges, type HeaderChanges } from "./message-changes.ts";
 import type { RouteRequest } from "./request-match.ts";
+import { withoutQuery } from "./request-target.ts";
 import type { RequestView } from "./request-view.ts";
 import { GUARD_FIELDS } from "./route-fields.ts";
 import { chooseRule, type RuleSelection } from "./rule-choice.ts";
@@ -55,9 +56,10 @@ export function checkArrival(
   let check: ArrivalCheck | undefined;
   if (view?.path !== undefined) {
     const { method, header } = arrived;
+    const path = withoutQuery(view.path) + arrived.path.slice(withoutQuery(arrived.path).length);
     // If another Route has replaced the host, only the new one can be verified.
     for (const host of new Set([view.host, arrived.host])) {
-      const original = { method, host, path: view.path, header: header.bind(arrived) };
+      const original = { method, host, path, header: header.bind(arrived) };
       check ??= checkRouted(rules, arrived, original, claims, facts);
     }
   }

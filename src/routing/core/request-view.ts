@@ -3,13 +3,17 @@ import { CDN_HEADERS } from "./cache-protection.ts";
 import type { RoutingDecision } from "./decide.ts";
 import type { HeaderChanges } from "./message-changes.ts";
 import type { RouteRequest } from "./request-match.ts";
+import { withoutQuery } from "./request-target.ts";
 import type { AppliedFilter, ServiceRules } from "./service-rules.ts";
 import { backendsAndFallbacks } from "./split.ts";
 
 /** Every field is the caller's claim. `checkArrival` decides which of them to believe. */
 export interface RequestView {
   readonly host: string;
-  /** The path with which the request entered the service's Route; `undefined` if that Route's rules did not route it. */
+  /**
+   * The path with which the request entered the service's Route; `undefined` if that Route's rules did not route it. It
+   * lacks the query, which no rule changes.
+   */
   readonly path: string | undefined;
   /** The original values of the headers that the Route reads, and that a rule or a filter has changed. */
   readonly headers: readonly (readonly [name: string, value: string])[];
@@ -30,7 +34,7 @@ export function viewOf(
   const changed = rules.judgedHeaders.filter((name) => changesHeader(changes?.request, name));
   return {
     host: request.host,
-    path: last.service === rules.service ? routedPath : undefined,
+    path: last.service === rules.service ? routedPath && withoutQuery(routedPath) : undefined,
     headers: changed.map((name) => [name, request.header(name)]),
     client,
     delegated: delegated.map(filterName),

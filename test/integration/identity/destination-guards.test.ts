@@ -362,6 +362,18 @@ test("a mirrored copy passes the guards as its original does", async () => {
   expect(shadow.last()?.headers).not.toHaveProperty("x-weir-view");
 });
 
+test("a long query reaches a guarded instance", async () => {
+  const app = await anApp();
+  const { mesh, jwt, viaAgent } = await aGuardedPair(app.port);
+  await mesh.apply("Route", {
+    guards: [{ except: at("/docs"), jwt }],
+    rules: [{ matches: at("/docs"), rewrite: { prefix: "/files" } }],
+  });
+  // JSON would double each quote, and Node's server accepts no head above 16 KiB.
+  const query = `?q=${'"'.repeat(12_000)}`;
+  expect([await viaAgent(`/docs${query}`), app.last()?.url]).toEqual([200, `/files${query}`]);
+});
+
 test("only a proxy can show an authentication service a header that the application does not get", async () => {
   const app = await anApp();
   const { mesh, viaTcp, gateway } = await aGuardedPair(app.port);
