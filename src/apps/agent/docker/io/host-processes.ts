@@ -14,8 +14,8 @@ const STATE = { listening: "0A", unconnected: "07" };
 /** The number of listeners does not show that one has replaced another, so the tables are read at least this often. */
 const LISTENERS_VALID_MS = 5_000;
 
-/** More processes than a host runs containers. The others have ended. */
-const MAX_PROCESSES = 2_000;
+/** The number of containers whose listeners are cached. It exceeds what a host runs, so only ended containers drop out. */
+const MAX_CACHED_CONTAINERS = 2_000;
 
 interface LocalSocket {
   readonly address: string;
@@ -29,7 +29,7 @@ export class HostProcesses {
   readonly #lastListeners = new BoundedMap<
     string,
     { readonly sockets: readonly LocalSocket[]; readonly validUntilMs: number }
-  >(MAX_PROCESSES);
+  >(MAX_CACHED_CONTAINERS);
 
   constructor(root = "/proc", clock: Pick<Clock, "nowMs"> = systemClock) {
     this.#root = root;
@@ -80,7 +80,7 @@ export class HostProcesses {
     if (
       known &&
       nowMs < known.validUntilMs &&
-      known.sockets.length === this.#unconnected(container)
+      known.sockets.length === this.#countNotEstablished(container)
     )
       return known.sockets;
     const sockets = await this.#sockets(container, "tcp", STATE.listening);
@@ -89,7 +89,7 @@ export class HostProcesses {
   }
 
   /** Counts the TCP sockets that listen, or are just connecting or closing; `NaN` if the counters are missing. */
-  #unconnected({ pid }: Container): number {
+  #countNotEstablished({ pid }: Container): number {
     const counters = `${this.#read(`${pid}/net/sockstat`)}${this.#read(`${pid}/net/sockstat6`)}`;
     const inUse = Array.from(counters.matchAll(/^TCP6?: inuse (\d+)/gm), ([, n]) => Number(n));
     const [names = [], values = []] = (this.#read(`${pid}/net/snmp`).match(/^Tcp: .*/gm) ?? []).map(
