@@ -1,4 +1,5 @@
 /** `npm run e2e -- closed`: tries every way into one restricted service. See README.md. */
+import assert from "node:assert/strict";
 import { Fixture } from "../../support/harness/fixture.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Shell } from "../docker/hosts.ts";
@@ -8,7 +9,7 @@ import { prepareDocker } from "./docker.ts";
 import { prepareMachine } from "./machine.ts";
 import type { Site, Way } from "./site.ts";
 
-const SITES: Readonly<Record<string, () => Promise<Site>>> = {
+const SITES: Readonly<Record<string, (say: (line: string) => void) => Promise<Site>>> = {
   machine: prepareMachine,
   docker: prepareDocker,
 };
@@ -49,7 +50,7 @@ export async function runClosedTest(
     if (only !== undefined && only !== name) continue;
     const fixture = new Fixture();
     await fixture
-      .enter(async () => new Trial(name, await prepare(), findings, say).run())
+      .enter(async () => new Trial(name, await prepare(say), findings, say).run())
       .finally(() => fixture.close());
   }
   const { ways, wronglyAllowed, wronglyRefused, falseClaims, problems } = findings;
@@ -180,7 +181,7 @@ class Trial {
     for (const { name, isPermitted } of wrong)
       (isPermitted ? wronglyRefused : wronglyAllowed).push(`${this.#name}, ${phase}: ${name}`);
     this.#say(
-      `${this.#name}, ${phase}: ${wrong.length} of ${remote.length + local.length} ways are wrong`,
+      `${this.#name}, ${phase}: ${wrong.length} of ${remote.length + local.length} ways are wrong${wrong.map(({ name }) => `\n  ${name}`).join("")}`,
     );
     return wrong.filter(({ isPermitted }) => !isPermitted).length;
   }
@@ -237,8 +238,11 @@ class Trial {
       this.#localWays.filter(isFirstOfCaller),
     ];
     await waitUntil(
-      "each permitted caller reaches the service",
-      async () => (await this.#attempt(remote, local)).size === remote.length + local.length,
+      async () => {
+        const arrived = await this.#attempt(remote, local);
+        const missing = [...remote, ...local].filter((way) => !arrived.has(way));
+        assert.equal(missing.map(({ name }) => name).join("; "), "");
+      },
       PATIENCE,
     );
   }

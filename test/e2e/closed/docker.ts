@@ -3,20 +3,21 @@ import { Fixture } from "../../support/harness/fixture.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { prepareHosts } from "../docker/hosts.ts";
 import { FORGED, PATIENCE } from "./callers.ts";
-import { curlWay, type Site, type Way } from "./site.ts";
+import { curlWay, type Site, timeoutSeconds, type Way } from "./site.ts";
 
 const COMPOSE = `docker compose -f "${join(import.meta.dirname, "compose.yaml")}"`;
 
 const WEIR = "docker compose -f weir-secure.yaml";
 
-const FETCH = `node -e 'fetch(process.argv[1], { signal: AbortSignal.timeout(3000) }).finally(() => process.exit())'`;
+const FETCH = `node -e 'fetch(process.argv[1], { signal: AbortSignal.timeout(1000 * process.argv[2]) }).finally(() => process.exit())'`;
 
 /** The service runs in a container that also has its project's network and a published port. */
-export async function prepareDocker(): Promise<Site> {
+export async function prepareDocker(say: (line: string) => void): Promise<Site> {
   const { second: callers, docker: destination, example } = await prepareHosts();
   const fixture = Fixture.current;
   fixture.defer(() => example.run(`${WEIR} down --volumes; docker network rm -f weir-mesh`));
   fixture.defer(async () => {
+    say(await example.run(`${WEIR} logs --tail 40 agent`));
     await destination.run(`${COMPOSE} down -t 0`);
     await destination.run(
       "for family in inet bridge; do nft delete table $family weir_ports_docker || true; done",
@@ -104,6 +105,7 @@ function containerWay(caller: string, name: string, isPermitted: boolean, url: s
   return {
     name: `container ${caller}, ${name}`,
     isPermitted,
-    command: (query) => `docker exec weir-closed-${caller}-1 ${FETCH} "http://${url}?${query}"`,
+    command: (query) =>
+      `docker exec weir-closed-${caller}-1 ${FETCH} "http://${url}?${query}" ${timeoutSeconds(isPermitted)}`,
   };
 }

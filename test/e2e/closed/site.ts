@@ -29,9 +29,13 @@ export interface Site {
   restartApplication(): Promise<void>;
 }
 
-export const CURL = "curl -s -m 3 -o /dev/null --path-as-is";
+/** A firewall may drop a refused request silently. A permitted one gets the time that a busy machine needs. */
+export function timeoutSeconds(isPermitted: boolean): number {
+  return isPermitted ? 60 : 3;
+}
 
 /** @param url the URL without its query string @param flags further flags of curl */
 export function curlWay(name: string, isPermitted: boolean, url: string, flags = ""): Way {
-  return { name, isPermitted, command: (query) => `${CURL} ${flags} "${url}?${query}"` };
+  const curl = `curl -s -m ${timeoutSeconds(isPermitted)} -o /dev/null --path-as-is ${flags}`;
+  return { name, isPermitted, command: (query) => `${curl} "${url}?${query}"` };
 }

@@ -2,7 +2,7 @@ import type { OtherInstances, PortBlocker } from "../../../proxy/direct-access.t
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import { BoundedMap } from "../../../shared/core/bounded-map.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
-import { containerPortRules } from "../closed-ports/core/port-rules.ts";
+import { containerPortRules, type PortRules } from "../closed-ports/core/port-rules.ts";
 import { RuleKeeper, type RuleKeeperDependencies } from "../closed-ports/rule-keeper.ts";
 import { closedContainer, isBehindHost } from "./core/closed-container.ts";
 import type { ManagedContainer } from "./managed-container.ts";
@@ -19,6 +19,11 @@ export interface ContainerPortsDependencies extends RuleKeeperDependencies {
   install(script: string): Promise<unknown>;
 }
 
+interface Plan {
+  readonly closed: readonly ManagedContainer[];
+  readonly rules: PortRules;
+}
+
 /**
  * Closes the ports of containers whose service refuses some caller. The rules follow the containers instead of their
  * instances, so that they also cover a container that is starting or stopping, and outlive the agent.
@@ -28,18 +33,18 @@ export class ContainerPorts implements PortBlocker {
   readonly #keeper: RuleKeeper;
   /** Whether each service refuses some caller, or may do so. An entry outlives a deploy of the service. */
   readonly #isRestricted = new BoundedMap<ServiceKey, boolean>(MAX_SERVICES);
-  #containers: (() => readonly ManagedContainer[]) | undefined;
-  #startingUntilMs = 0;
+  #containers: () => readonly ManagedContainer[] | undefined = () => undefined;
+  #startingUntilMs: number | undefined;
+  #wanted: Plan | undefined;
 
   constructor(deps: ContainerPortsDependencies) {
     this.#deps = deps;
     this.#keeper = new RuleKeeper(deps, ADVICE);
   }
 
-  /** Call when the existing containers have been read. */
-  start(containers: () => readonly ManagedContainer[]): void {
+  /** @param containers returns `undefined` while the list may lack running containers, whose rules must then stay */
+  start(containers: () => readonly ManagedContainer[] | undefined): void {
     this.#containers = containers;
-    this.#startingUntilMs = this.#deps.clock.nowMs() + STARTING_MS;
   }
 
   async block(
@@ -53,32 +58,36 @@ export class ContainerPorts implements PortBlocker {
   }
 
   /** Call after each change of a container. @returns the containers whose rules are in force */
-  async review(): Promise<ManagedContainer[]> {
-    const { clock, install } = this.#deps;
-    if (this.#containers === undefined) return [];
-    const running = this.#containers().filter(({ container }) => container.address !== "");
+  async review(): Promise<readonly ManagedContainer[]> {
+    const running = this.#containers()?.filter(({ container }) => container.address !== "");
+    if (running !== undefined && !this.#isStarting(running)) this.#wanted = this.#plan(running);
+    if (this.#wanted === undefined) return [];
+    const { closed, rules } = this.#wanted;
+    return (await this.#keeper.ensure(rules, () => this.#deps.install(rules.script))) ? closed : [];
+  }
+
+  #isStarting(running: readonly ManagedContainer[]): boolean {
+    if (this.#wanted !== undefined) return false;
+    const nowMs = this.#deps.clock.nowMs();
+    this.#startingUntilMs ??= nowMs + STARTING_MS;
     const isUnknown = ({ membership }: ManagedContainer): boolean =>
       membership?.local !== undefined && this.#isRestricted.get(membership.service) === undefined;
-    if (clock.nowMs() < this.#startingUntilMs && running.some(isUnknown)) return [];
-    this.#startingUntilMs = 0;
+    return nowMs < this.#startingUntilMs && running.some(isUnknown);
+  }
+
+  #plan(running: readonly ManagedContainer[]): Plan {
     const closed = running.filter(
       ({ membership }) =>
         membership !== undefined &&
         this.#isRestricted.get(membership.service) === true &&
         (membership.local?.directAccess ?? "blocked") === "blocked",
     );
-    const rules = containerPortRules(
-      closed.map(({ container, membership }) =>
-        closedContainer(
-          container,
-          (membership?.local?.instance.ports ?? membership?.listedPorts ?? []).map(
-            ({ port }) => port,
-          ),
-          membership?.findsPorts === true,
-        ),
-      ),
-    );
-    return (await this.#keeper.ensure(rules, () => install(rules.script))) ? closed : [];
+    const containers = closed.map(({ container, membership }) => {
+      const ports = membership?.local?.instance.ports ?? [];
+      const numbers = ports.map(({ port }) => port);
+      return closedContainer(container, numbers, membership?.findsPorts === true);
+    });
+    return { closed, rules: containerPortRules(containers) };
   }
 }
 

@@ -77,6 +77,10 @@ export class EngineFollower {
     return this.#problem ?? [...this.#followed.values()].find(({ failure }) => failure)?.failure;
   }
 
+  get isConnected(): boolean {
+    return this.#problem === undefined;
+  }
+
   /** Resolves after the first attempt to read all containers. */
   start(): Promise<void> {
     return new Promise((resolve) => void this.#run(resolve));

@@ -286,7 +286,7 @@ async function serveContainers(
     ],
   });
   await cleanup.waitFor(Promise.all([follower.start().then(read.resolve), guard.review()]));
-  portBlocker.start(() => containers.all);
+  portBlocker.start(() => (follower.isConnected ? containers.all : undefined));
   containers.observe(() => void portBlocker.review());
   cleanup.defer(repeatTogether(clock, SWEEP_MS, () => void portBlocker.review()));
   await registrations.endFormer(containers.instanceKeys());

@@ -1,0 +1,96 @@
+import { expect, test } from "vitest";
+import { quietLog } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aContainer } from "../../../../test/support/docker/recorded-container.ts";
+import { anInstance } from "../../../../test/support/registry/builders.ts";
+import type { InboundInstance } from "../../../proxy/inbound-address.ts";
+import { ContainerPorts } from "./container-ports.ts";
+import type { Container } from "./core/container.ts";
+import type { ManagedContainer } from "./managed-container.ts";
+
+const NONE = { undecided: [], unrestricted: [] };
+
+function aMember(service: string, changes: Partial<Container>, directAccess = "blocked") {
+  const instance = anInstance({ service, ports: [{ name: "main", port: 80, protocol: "http1" }] });
+  const local = {
+    key: `${service}@${changes.address}`,
+    instance,
+    directAccess,
+  } as unknown as InboundInstance;
+  const membership = { service: `default/${service}`, local, findsPorts: false };
+  const container = aContainer({ otherNetworks: [], ...changes });
+  return { local, managed: { container, membership } as unknown as ManagedContainer };
+}
+
+function aHost() {
+  const host = { script: "untouched", members: [] as ReturnType<typeof aMember>[] | undefined };
+  const ports = new ContainerPorts({
+    clock: new FakeClock(),
+    log: quietLog,
+    isProven: async (address) => host.script.includes(address),
+    install: async (script) => Object.assign(host, { script }),
+  });
+  ports.start(() => host.members?.map(({ managed }) => managed));
+  const closed = () =>
+    [...host.script.matchAll(/ip daddr (\S+) tcp dport \{ 80 \}/g)].map(([, address]) => address);
+  return { host, ports, closed };
+}
+
+test("only the containers of a restricted service are closed, including one that has no instance yet", async () => {
+  const { host, ports, closed } = aHost();
+  const hostPorts = [80, 81].map((target) => ({
+    target,
+    address: undefined,
+    port: 8_000 + target,
+  }));
+  const [orders, web] = [
+    aMember("orders", { address: "10.0.0.2", hostPorts }),
+    aMember("web", { address: "10.0.0.3" }),
+  ];
+  host.members = [orders, web, aMember("orders", { address: "10.0.0.4" }, "open")];
+  await ports.block([orders.local], { ...NONE, unrestricted: [web.local] });
+  expect(closed()).toEqual(["10.0.0.2"]);
+  expect(host.script.match(/dport 808\d/g)).toEqual(["dport 8080"]);
+  host.members = [aMember("orders", { address: "10.0.0.5" })];
+  await ports.review();
+  expect(closed()).toEqual(["10.0.0.5"]);
+  host.members = [];
+  await ports.review();
+  expect(host.script).not.toContain("chain");
+});
+
+test("the rules stay while Docker does not respond, and until each running service is known", async () => {
+  const { host, ports, closed } = aHost();
+  const [orders, web] = [
+    aMember("orders", { address: "10.0.0.2" }),
+    aMember("web", { address: "10.0.0.3" }),
+  ];
+  for (const members of [undefined, [orders, web]]) {
+    host.members = members;
+    expect(await ports.block([web.local], NONE)).toEqual(new Set());
+    expect(host.script).toBe("untouched");
+  }
+  await ports.block([], { ...NONE, undecided: [orders.local] });
+  host.members = undefined;
+  await ports.review();
+  expect(closed()).toEqual(["10.0.0.2", "10.0.0.3"]);
+});
+
+test("a container on a network that bypasses the host does not count as closed", async () => {
+  const { host, ports } = aHost();
+  const lan = {
+    name: "lan",
+    address: "192.168.0.9",
+    aliases: [],
+    isInternal: false,
+    isOnHost: false,
+  };
+  const [inside, outside] = [
+    aMember("orders", { address: "10.0.0.2" }),
+    aMember("orders", { address: "10.0.0.3", otherNetworks: [lan] }),
+  ];
+  host.members = [inside, outside];
+  expect(await ports.block([inside.local, outside.local], NONE)).toEqual(
+    new Set([inside.local.key]),
+  );
+});
