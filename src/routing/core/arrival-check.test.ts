@@ -129,6 +129,56 @@ test("a forged view yields only what an honest caller gets, or what the request 
   expect(believedCount).toBeGreaterThan(100);
 });
 
+const API = { matches: [{ path: { prefix: "/api" } }] };
+const NOT_FOUND = { backends: [{ status: 404 }] };
+
+test.each<[string, RouteSpec, string, number]>([
+  [
+    "a guarded rule",
+    { rules: [{ ...API, networks, rewrite: { prefix: "/" } }, NOT_FOUND] },
+    "/orders",
+    1,
+  ],
+  [
+    "a guard",
+    { guards: [{ ...API, networks }], rules: [{ ...API, rewrite: { prefix: "/v2" } }, NOT_FOUND] },
+    "/V2/orders",
+    1,
+  ],
+  [
+    "a guard and a whole path",
+    { guards: [{ ...API, networks }], rules: [{ ...API, rewrite: { path: "/v2" } }, NOT_FOUND] },
+    "/v2",
+    1,
+  ],
+  [
+    "a guard of other paths",
+    {
+      guards: [{ matches: [{ path: { prefix: "/api/admin" } }], networks }],
+      rules: [{ ...API, rewrite: { prefix: "/" } }, NOT_FOUND],
+    },
+    "/orders",
+    0,
+  ],
+  [
+    "a rule for other paths",
+    { rules: [{ ...API, networks, rewrite: { prefix: "/v2" } }, NOT_FOUND] },
+    "/health",
+    0,
+  ],
+])(
+  "a path that only a rewrite offers needs the filters of its original: %s",
+  (_, route, path, count) => {
+    const check = checkArrival(
+      compileRouteSpec(route),
+      requestOf("a.test", path, "GET", ""),
+      undefined,
+      FACTS,
+    );
+    expect(check?.filters).toHaveLength(count);
+  },
+);
+
 test.each([
   "null",
   "[]",

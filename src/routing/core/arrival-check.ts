@@ -5,6 +5,7 @@ import { buildHeaderChanges, combineHeaderChanges, type HeaderChanges } from "./
 import type { RouteRequest } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 import type { RequestView } from "./request-view.ts";
+import { rewritingsTo } from "./rewritten-from.ts";
 import { GUARD_FIELDS } from "./route-fields.ts";
 import { chooseRule, type RuleSelection } from "./rule-choice.ts";
 import type { AppliedFilter, CompiledRule, ServiceRules } from "./service-rules.ts";
@@ -78,15 +79,22 @@ export function checkArrival(
 function checkUnrouted(
   rules: ServiceRules,
   arrived: RequestWithPath,
-  { caller }: ArrivalFacts,
+  facts: ArrivalFacts,
 ): ArrivalCheck | undefined {
+  const { caller } = facts;
   const target = { path: arrived.path, strippedPrefix: "" };
   const choice = chooseRule(rules, arrived, target, { caller }, { keepsPath: true });
   if (choice.isAmbiguous) return undefined;
+  const own = { rule: ruleOf(rules, choice), guards: choice.guards };
+  // If the Route offers the path here only under another name, the filters of that name protect it.
+  const rewritings = leadsHere(rules, own.rule, facts)
+    ? []
+    : rewritingsTo(rules, arrived, withoutQuery(choice.path));
+  const ways = [own, ...rewritings.filter(({ rule }) => leadsHere(rules, rule, facts))];
   return {
     request: arrived,
     path: choice.path,
-    filters: accessFilters(ruleOf(rules, choice), choice.guards),
+    filters: [...new Set(ways.flatMap(({ rule, guards }) => accessFilters(rule, guards)))],
     changes: rules.identityHeaderRemoval?.request,
   };
 }
