@@ -51,6 +51,16 @@ test.each<[Partial<InboundInstance>, World, string]>([
   ],
   [{ directAccess: "firewalled" }, { listening: ANY }, "firewalled"],
   [BLOCKED, { listening: ANY, refuses: true, blocks: true }, "closed"],
+  [
+    { ...BLOCKED, inbound: "10.0.0.7:80" },
+    { listening: ["127.0.0.1", "10.0.0.7"], refuses: true },
+    "closed",
+  ],
+  [
+    { ...BLOCKED, inbound: "10.0.0.7:80" },
+    { listening: ["10.0.0.8"], refuses: true, blocks: true },
+    "open 10.0.0.8:80",
+  ],
   [BLOCKED, { listening: ANY, refuses: true, blocks: false }, "open [::]:80"],
   [BLOCKED, { listening: ANY, refuses: true }, "open [::]:80"],
   [BLOCKED, { listening: ANY, refuses: false, blocks: true }, "pending"],

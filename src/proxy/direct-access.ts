@@ -1,6 +1,6 @@
 import { LOOPBACK } from "../client/own-address.ts";
 import { type DirectAccess, formatDirectAccess } from "../shared/core/direct-access.ts";
-import { joinHostPort } from "../shared/core/host-port.ts";
+import { joinHostPort, portOf } from "../shared/core/host-port.ts";
 import { isThisMachine } from "../shared/core/loopback.ts";
 import type { LocalNetwork } from "../shared/network/local-network-types.ts";
 import type { InboundInstance } from "./inbound-address.ts";
@@ -98,7 +98,7 @@ export class DirectAccessMonitor {
     } = Object.groupBy(
       all.map(({ program }) => program),
       (program) => {
-        const refuses = program.directAccess === "blocked" && refusesCallers(program);
+        const refuses = mayBlock(program) && refusesCallers(program);
         if (refuses === undefined) return "undecided";
         return refuses ? "wanted" : "unrestricted";
       },
@@ -122,15 +122,27 @@ export class DirectAccessMonitor {
   }
 }
 
+/** Rules would also close an inbound port with the application's number, which must then listen on another address. */
+function mayBlock({
+  directAccess,
+  inbound = "",
+  instance,
+  otherAddresses,
+}: InboundInstance): boolean {
+  const isContainer = otherAddresses !== undefined;
+  const sharesNumber = !isContainer && instance.ports.some(({ port }) => port === portOf(inbound));
+  return directAccess === "blocked" && !sharesNumber;
+}
+
 /** @param isDeferred whether a blocker exists, but has not been asked to close the ports */
 function withMode(
   listening: DirectAccess,
-  { directAccess }: InboundInstance,
+  program: InboundInstance,
   isDeferred: boolean,
 ): DirectAccess {
   if (listening.state === "closed") return listening;
-  if (directAccess === "firewalled") return { state: "firewalled" };
-  return directAccess === "blocked" && isDeferred ? { state: "pending" } : listening;
+  if (program.directAccess === "firewalled") return { state: "firewalled" };
+  return mayBlock(program) && isDeferred ? { state: "pending" } : listening;
 }
 
 /** Judges by the addresses on which the application listens, as if the machine had no firewall. */
@@ -147,7 +159,9 @@ async function accessByListeners(
   const reads = instance.ports.map(async ({ port }) =>
     ((await network.listeningAt?.(port)) ?? []).map((host) => ({ host, port })),
   );
-  const listeners = (await Promise.all(reads)).flat();
+  const listeners = (await Promise.all(reads))
+    .flat()
+    .filter(({ host, port }) => joinHostPort(host, port) !== program.inbound);
   const exposed = listeners.find(({ host }) => !isThisMachine(host));
   if (exposed) return { state: "open", address: joinHostPort(exposed.host, exposed.port) };
   return { state: listeners.length > 0 ? "closed" : "pending" };
