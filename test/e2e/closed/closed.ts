@@ -237,13 +237,10 @@ class Trial {
       this.#meshWays.filter(isFirstOfCaller),
       this.#localWays.filter(isFirstOfCaller),
     ];
-    await waitUntil(
-      async () => {
-        const arrived = await this.#attempt(remote, local);
-        const missing = [...remote, ...local].filter((way) => !arrived.has(way));
-        assert.equal(missing.map(({ name }) => name).join("; "), "");
-      },
-      PATIENCE,
-    );
+    await waitUntil(async () => {
+      const arrived = await this.#attempt(remote, local);
+      const missing = [...remote, ...local].filter((way) => !arrived.has(way));
+      assert.equal(missing.map(({ name }) => name).join("; "), "");
+    }, PATIENCE);
   }
 }

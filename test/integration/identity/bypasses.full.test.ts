@@ -39,7 +39,11 @@ async function aMesh() {
         `unset WEIR_IDENTITY WEIR_SERVER; WEIR_JOIN=${token} exec ${within} weir agent --service orders --instance o-1 --port 8080 --state-dir orders --drain-deadline 0s ${flags} -- ${APPLICATION} ${host} 2>&1`,
       );
       await agent.line(/is up/, PATIENCE);
-      await waitUntil(() => callers.run("weir endpoints orders --wait 1"), PATIENCE);
+      await waitUntil(
+        "the instance is healthy",
+        () => callers.run("weir endpoints orders --wait 1"),
+        PATIENCE,
+      );
       return agent;
     },
     isOpen: async () => (await callers.start("curl -sf -m 5 http://10.86.0.1:8080/").exited) === 0,

@@ -20,7 +20,7 @@ export interface ContainerPortsDependencies extends RuleKeeperDependencies {
 }
 
 interface Plan {
-  readonly closed: readonly ManagedContainer[];
+  readonly closedKeys: ReadonlySet<string>;
   readonly rules: PortRules;
 }
 
@@ -51,19 +51,26 @@ export class ContainerPorts implements PortBlocker {
     wanted: readonly InboundInstance[],
     { undecided, unrestricted }: OtherInstances,
   ): Promise<ReadonlySet<string>> {
-    for (const one of unrestricted) this.#isRestricted.set(serviceOf(one), false);
-    for (const one of [...wanted, ...undecided]) this.#isRestricted.set(serviceOf(one), true);
-    const closed = (await this.review()).filter(({ container }) => isBehindHost(container));
-    return new Set(closed.flatMap(({ membership }) => membership?.local?.key ?? []));
+    const verdicts = new Map(unrestricted.map((one) => [serviceOf(one), false]));
+    for (const one of [...wanted, ...undecided]) verdicts.set(serviceOf(one), true);
+    const isNews = [...verdicts].some(([key, verdict]) => this.#isRestricted.get(key) !== verdict);
+    for (const [key, verdict] of verdicts) this.#isRestricted.set(key, verdict);
+    // Every service's proxy asks each second, so the rules are built only after a change.
+    return isNews || this.#wanted === undefined ? this.review() : this.#ensure();
   }
 
-  /** Call after each change of a container. @returns the containers whose rules are in force */
-  async review(): Promise<readonly ManagedContainer[]> {
+  /** Call after each change of a container. @returns the keys of the instances whose ports are closed */
+  review(): Promise<ReadonlySet<string>> {
     const running = this.#containers()?.filter(({ container }) => container.address !== "");
     if (running !== undefined && !this.#isStarting(running)) this.#wanted = this.#plan(running);
-    if (this.#wanted === undefined) return [];
-    const { closed, rules } = this.#wanted;
-    return (await this.#keeper.ensure(rules, () => this.#deps.install(rules.script))) ? closed : [];
+    return this.#ensure();
+  }
+
+  async #ensure(): Promise<ReadonlySet<string>> {
+    if (this.#wanted === undefined) return new Set();
+    const { closedKeys, rules } = this.#wanted;
+    const isInForce = await this.#keeper.ensure(rules, () => this.#deps.install(rules.script));
+    return isInForce ? closedKeys : new Set();
   }
 
   #isStarting(running: readonly ManagedContainer[]): boolean {
@@ -87,7 +94,10 @@ export class ContainerPorts implements PortBlocker {
       const numbers = ports.map(({ port }) => port);
       return closedContainer(container, numbers, membership?.findsPorts === true);
     });
-    return { closed, rules: containerPortRules(containers) };
+    const keys = closed.flatMap(
+      ({ container, membership }) => (isBehindHost(container) && membership?.local?.key) || [],
+    );
+    return { closedKeys: new Set(keys), rules: containerPortRules(containers) };
   }
 }
 
