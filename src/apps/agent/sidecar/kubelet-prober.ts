@@ -1,7 +1,7 @@
 import { MAX_REDIRECTS, probeRedirectTarget } from "../../../client/probe-redirect.ts";
 import { joinHostPort, withoutBrackets } from "../../../shared/core/host-port.ts";
 import type { ProbeResult, Prober, ProbeTarget } from "../../../shared/probe/prober.ts";
-import type { SidecarSettings } from "./pod-probes.ts";
+import type { SidecarConfig } from "./config.ts";
 
 const LOOPBACKS = ["127.0.0.1", "::1"];
 
@@ -9,7 +9,10 @@ const LOOPBACKS = ["127.0.0.1", "::1"];
  * Probes like the kubelet: follows redirects within the pod, and treats other redirects as success. A port whose probes
  * go through the agent may also listen on loopback alone, where the agent's callers reach it too.
  */
-export function kubeletProber({ host, forwarded = [] }: SidecarSettings, prober: Prober): Prober {
+export function kubeletProber(
+  { host, forwarded = [] }: SidecarConfig["sidecar"],
+  prober: Prober,
+): Prober {
   const probeOnce: Prober["probe"] = async (target, timeoutMs, signal) => {
     const result = await prober.probe(target, timeoutMs, signal);
     const isForwarded = target.host === host && forwarded.some(({ port }) => port === target.port);
