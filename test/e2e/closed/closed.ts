@@ -9,7 +9,7 @@ import { prepareDocker } from "./docker.ts";
 import { prepareMachine } from "./machine.ts";
 import type { Site, Way } from "./site.ts";
 
-const SITES: Readonly<Record<string, (say: (line: string) => void) => Promise<Site>>> = {
+const SITES: Readonly<Record<string, () => Promise<Site>>> = {
   machine: prepareMachine,
   docker: prepareDocker,
 };
@@ -50,7 +50,7 @@ export async function runClosedTest(
     if (only !== undefined && only !== name) continue;
     const fixture = new Fixture();
     await fixture
-      .enter(async () => new Trial(name, await prepare(say), findings, say).run())
+      .enter(async () => new Trial(name, await prepare(), findings, say).run())
       .finally(() => fixture.close());
   }
   const { ways, wronglyAllowed, wronglyRefused, falseClaims, problems } = findings;
@@ -159,12 +159,19 @@ class Trial {
     const changed = change().finally(() => {
       isChanging = false;
     });
+    const [ids, arrived] = [new Map<string, Way>(), new Set<string>()];
     const probing = async (): Promise<void> => {
-      while (isChanging)
-        for (const { name } of await this.#attempt(this.#directWays, []))
-          this.#findings.wronglyAllowed.push(`${this.#name}, during ${phase}: ${name}`);
+      while (isChanging) {
+        await this.#send(this.#site.callers, this.#directWays, ids);
+        // A restarting application cannot tell yet who has arrived.
+        for (const id of await this.#site.arrived().catch(() => [])) arrived.add(id);
+      }
     };
     await Promise.all([changed, probing()]);
+    for (const id of await this.#site.arrived()) arrived.add(id);
+    for (const [id, { name }] of ids)
+      if (arrived.has(id))
+        this.#findings.wronglyAllowed.push(`${this.#name}, during ${phase}: ${name}`);
   }
 
   /** @param isServing whether permitted callers must get in. @returns how many others got in */
@@ -189,17 +196,19 @@ class Trial {
   /** @returns the ways whose request the application has received */
   async #attempt(remote: readonly Way[], local: readonly Way[]): Promise<Set<Way>> {
     const ids = new Map<string, Way>();
-    const send = (shell: Shell, ways: readonly Way[]): Promise<string> => {
-      const commands = ways.map((way, i) => {
-        const id = String(++this.#attempts);
-        ids.set(id, way);
-        return `${way.command(`way=${id}`)} >/dev/null 2>&1 & ${i >= AT_ONCE ? "wait -n || true" : ""}`;
-      });
-      return shell.run([...commands, "wait"].join("\n"));
-    };
-    await send(this.#site.callers, remote);
-    await send(this.#site.destination, local);
+    await this.#send(this.#site.callers, remote, ids);
+    await this.#send(this.#site.destination, local, ids);
     return new Set((await this.#site.arrived()).flatMap((id) => ids.get(id) ?? []));
+  }
+
+  /** @param ids receives the way of each request's id */
+  async #send(shell: Shell, ways: readonly Way[], ids: Map<string, Way>): Promise<void> {
+    const commands = ways.map((way, i) => {
+      const id = String(++this.#attempts);
+      ids.set(id, way);
+      return `${way.command(`way=${id}`)} >/dev/null 2>&1 & ${i >= AT_ONCE ? "wait -n || true" : ""}`;
+    });
+    await shell.run([...commands, "wait"].join("\n"));
   }
 
   /** Returns the commands that call the service closed. */

@@ -12,12 +12,11 @@ const WEIR = "docker compose -f weir-secure.yaml";
 const FETCH = `node -e 'fetch(process.argv[1], { signal: AbortSignal.timeout(1000 * process.argv[2]) }).finally(() => process.exit())'`;
 
 /** The service runs in a container that also has its project's network and a published port. */
-export async function prepareDocker(say: (line: string) => void): Promise<Site> {
+export async function prepareDocker(): Promise<Site> {
   const { second: callers, docker: destination, example } = await prepareHosts();
   const fixture = Fixture.current;
   fixture.defer(() => example.run(`${WEIR} down --volumes; docker network rm -f weir-mesh`));
   fixture.defer(async () => {
-    say(await example.run(`${WEIR} logs --tail 40 agent`));
     await destination.run(`${COMPOSE} down -t 0`);
     await destination.run(
       "for family in inet bridge; do nft delete table $family weir_ports_docker || true; done",

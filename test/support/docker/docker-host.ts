@@ -50,16 +50,18 @@ export async function aDockerHost(
       env: { DOCKER_HOST: `unix://${engine.socketPath}` },
       fileText,
     }) as DockerConfig;
-  let rules = "";
+  let [rules, portRules] = ["", ""];
   const proc = new FakeProc();
   const processes = new HostProcesses(proc.root);
   const networkTool = vi.fn<NetworkTool>(async (_, [verb], script) => {
-    rules = verb === "delete" ? "" : (script ?? rules);
+    if (script?.includes("weir_ports_docker")) portRules = script;
+    else rules = verb === "delete" ? "" : (script ?? rules);
     return "";
   });
   const startAgent = async (changes: Partial<typeof flags> = {}) => {
     const agent = await runDockerAgent(config("", changes), "test", {
       networkTool,
+      isProven: async (address) => portRules.includes(address),
       nameServers,
       processes,
     });

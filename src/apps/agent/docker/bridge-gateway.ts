@@ -2,6 +2,7 @@ import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { listenForDns } from "../../../shared/dns/dns-listener.ts";
 import { errorCodeAndMessage } from "../../../shared/network/error-text.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
+import { isProven } from "../closed-ports/io/rule-proof.ts";
 import { ContainerDns, type ContainerDnsOptions } from "./container-dns.ts";
 import type { NameAnswer } from "./container-names.ts";
 import { DNS_PORT } from "./core/bridge-rules.ts";
@@ -12,6 +13,8 @@ import { HostNetwork, type NetworkTool, runNetworkTool } from "./io/host-network
 export interface BridgeOptions {
   /** Default: runs the host's `ip` and `nft`. */
   readonly networkTool?: NetworkTool;
+  /** Tests the rules that close the containers' ports. Default: asks the kernel. */
+  readonly isProven?: (proofAddress: string) => Promise<boolean>;
   /** Reads the DNS servers for names outside the mesh. Default: the host's servers. */
   readonly nameServers?: () => readonly string[];
 }
@@ -23,6 +26,7 @@ export interface BridgeOptions {
 export class BridgeGateway {
   readonly network: HostNetwork;
   readonly run: NetworkTool;
+  readonly isProven: (proofAddress: string) => Promise<boolean>;
   /** `undefined` while the agent does not know the containers. */
   resolve: ContainerDnsOptions["resolve"] | undefined;
   readonly #subnet: BridgeSubnet;
@@ -33,6 +37,7 @@ export class BridgeGateway {
 
   constructor(subnet: BridgeSubnet, options: BridgeOptions, cleanup: CleanupStack) {
     this.run = options.networkTool ?? runNetworkTool;
+    this.isProven = options.isProven ?? isProven;
     this.network = new HostNetwork(subnet, this.run);
     this.#subnet = subnet;
     this.#cleanup = cleanup;

@@ -1,4 +1,5 @@
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
+import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { repeatTogether } from "../../../shared/timing/repeat.ts";
 import type { ApplicationProxy } from "../application/open-application.ts";
@@ -23,6 +24,7 @@ interface BridgeDependencies extends ContainerDependencies {
   readonly containers: Containers;
   readonly host: ApplicationProxy;
   readonly cache: CacheDirectory;
+  admitsDirectCalls(service: ServiceKey): boolean;
   /** Resolves when the agent has read the existing containers. Calls and queries wait for it. */
   readonly containersRead: Promise<void>;
 }

@@ -22,6 +22,8 @@ export type NameAnswer = readonly string[] | "unknown";
 
 interface Dependencies extends Pick<ContainerDependencies, "clock" | "plane"> {
   readonly containers: Containers;
+  /** Whether callers may reach a service's containers without the mesh. */
+  admitsDirectCalls(service: ServiceKey): boolean;
 }
 
 /** Decides what a mesh name means to a container. The names of its own Compose project come first. */
@@ -54,7 +56,7 @@ export class ContainerNames {
     if (own?.running.some(({ id }) => id === container.id) && this.#mayBeStarting(service, caller))
       return [listeningAddressOf(container)];
     await this.#waitForRegistration(service, own?.running ?? []);
-    if (own?.addresses.length && this.#isUnannounced(service, own.running)) return own.addresses;
+    if (own?.addresses.length && this.#needsDirectCalls(service, own.running)) return own.addresses;
     if (address !== undefined) return [address];
     const isAbsent = this.#addresses().isCurrent(service) || mayMeanOutsideName(container, name);
     return isAbsent ? [] : "unknown";
@@ -80,9 +82,10 @@ export class ContainerNames {
     return mayOpenLaterPort || !this.#isListed(service, [caller]);
   }
 
-  /** Whether callers cannot know the running containers, because the agent has just started or has no control plane. */
-  #isUnannounced(service: ServiceKey, running: readonly Container[]): boolean {
-    const { clock, plane } = this.#deps;
+  /** Whether callers may go around the mesh, and must: the agent has just started, or has no control plane. */
+  #needsDirectCalls(service: ServiceKey, running: readonly Container[]): boolean {
+    const { clock, plane, admitsDirectCalls } = this.#deps;
+    if (!admitsDirectCalls(service)) return false;
     const isCatchingUp =
       clock.wallMs() < this.#startedAtMs + CATCH_UP_MS &&
       running.some(({ startedAtMs }) => startedAtMs < this.#startedAtMs);

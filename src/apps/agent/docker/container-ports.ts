@@ -59,6 +59,11 @@ export class ContainerPorts implements PortBlocker {
     return isNews || this.#wanted === undefined ? this.review() : this.#ensure();
   }
 
+  /** @returns `undefined` until the service's proxy has an instance */
+  isRestricted(service: ServiceKey): boolean | undefined {
+    return this.#isRestricted.get(service);
+  }
+
   /** Call after each change of a container. @returns the keys of the instances whose ports are closed */
   review(): Promise<ReadonlySet<string>> {
     const running = this.#containers()?.filter(({ container }) => container.address !== "");

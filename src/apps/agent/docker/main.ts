@@ -12,7 +12,6 @@ import { type ApplicationConfig, commandOnlySettings } from "../application/conf
 import { type ApplicationProxy, openApplication } from "../application/open-application.ts";
 import { planApplicationReload } from "../application/reload-plan.ts";
 import { rejectRoleChange } from "../application/running-agent.ts";
-import { isProven } from "../closed-ports/io/rule-proof.ts";
 import { defaultAgentId } from "../config/schema.ts";
 import type { AgentConfig } from "../config.ts";
 import type { RunningMachine } from "../machine/main.ts";
@@ -215,7 +214,7 @@ async function serveContainers(
   const portBlocker = new ContainerPorts({
     clock,
     log,
-    isProven,
+    isProven: gateway.isProven,
     install: (script) => gateway.run("nft", ["--file", "-"], script),
   });
   const proxies = new ServiceProxies((service) => config().programOf(service), {
@@ -256,9 +255,11 @@ async function serveContainers(
     ...deps,
     onChange: containers.update.bind(containers),
   });
+  const admitsDirectCalls = (service: ServiceKey): boolean =>
+    joined === undefined || portBlocker.isRestricted(service) === false;
   const read = Promise.withResolvers<void>();
   const bridgeProblem = await openBridge(
-    { ...deps, containers, host, cache, containersRead: read.promise },
+    { ...deps, containers, host, cache, admitsDirectCalls, containersRead: read.promise },
     gateway,
     cleanup,
   );
