@@ -11,11 +11,12 @@ const at = (key: string, port: number, programHost = "127.0.0.1"): InboundInstan
   defaults: undefined,
   probe: undefined,
   programHost,
+  directAccess: "blocked",
 });
 
 const NONE = { undecided: [], unrestricted: [] };
 
-function aMachine(saved: number[] = []) {
+function aMachine(saved: number[] = [], configured: InboundInstance[] = []) {
   const clock = new FakeClock();
   const log = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() };
   const kernel = { ports: saved as readonly number[], installs: 0, isBroken: false };
@@ -26,6 +27,7 @@ function aMachine(saved: number[] = []) {
     table: "t",
     saved,
     advice: "",
+    configured: () => configured,
     isProven: async (address) => machinePortRules("t", kernel.ports).proofAddress === address,
     async install(wanted) {
       kernel.installs++;
@@ -52,16 +54,27 @@ test("a port stays closed while any of its services refuses callers", async () =
   expect(kernel.ports).toEqual([]);
 });
 
-test("a restarted agent keeps a port closed until it knows the rules, and opens a removed instance's port later", async () => {
-  const { ports, kernel, clock } = aMachine([80, 81, 82]);
-  const undecided = [at("a", 80)];
-  await ports.block([], { undecided, unrestricted: [at("b", 81)] });
-  expect(kernel.ports).toEqual([80, 82]);
-  for (let i = 0; i < 3; i++) {
-    clock.advance(30_000);
-    await ports.block([], { ...NONE, undecided });
-  }
+test("a restarted agent keeps a port closed while its settings list it, even if its proxy never starts", async () => {
+  const { ports, kernel, clock } = aMachine([80, 81, 82], [at("a", 80), at("b", 81)]);
+  await ports.block([], { ...NONE, unrestricted: [at("b", 81)] });
+  clock.advance(3_600_000);
+  await ports.review();
   expect(kernel.ports).toEqual([80]);
+});
+
+test.each([
+  ["is removed", [], []],
+  ["has no inbound listener any more", [{ ...at("a", 80), isDirect: true }], []],
+  ["has lost its proxy", [at("a", 80)], [80]],
+])("after an instance %s, its settings decide about its port", async (_, configured, closed) => {
+  const { ports, kernel, clock } = aMachine([], configured);
+  await ports.block([at("a", 80)], NONE);
+  clock.advance(1_000);
+  await ports.review();
+  expect(kernel.ports).toEqual([80]);
+  clock.advance(2_000);
+  await ports.review();
+  expect(kernel.ports).toEqual(closed);
 });
 
 test("rules that a firewall has removed return, and count as missing while they cannot", async () => {

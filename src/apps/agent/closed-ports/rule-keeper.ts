@@ -8,8 +8,7 @@ import type { PortRules } from "./core/port-rules.ts";
 /** How long one result serves all proxies of the process, each of which asks every second. */
 const VERIFIED_FOR_MS = 500;
 
-/** Another process may install the rules, and needs time to start. */
-const INSTALLATION = { maxMs: 5_000, checkMs: 50 };
+const PATIENCE_CHECK_MS = 50;
 
 /** The pause after a failure, because each attempt starts a process. */
 const RETRY_MS = 10_000;
@@ -18,6 +17,8 @@ export interface RuleKeeperDependencies {
   readonly clock: Clock;
   readonly log: Log;
   isProven(proofAddress: string): Promise<boolean>;
+  /** How long another process may need to install the rules. Default: they are in force when `install` resolves. */
+  readonly patienceMs?: number;
 }
 
 /** Installs one set of rules, verifies it, and restores it after a firewall reload. It never removes rules unasked. */
@@ -63,16 +64,17 @@ export class RuleKeeper {
 
   /** @returns why the rules are not in force */
   async #apply(rules: PortRules, install: () => Promise<unknown>): Promise<string | undefined> {
-    const { clock } = this.#deps;
+    const { clock, patienceMs = 0 } = this.#deps;
     const isUnchanged = this.#requested === rules.script;
     this.#requested = rules.script;
     this.#proofAddress = rules.proofAddress ?? this.#proofAddress;
     if (isUnchanged && (await this.#isInForce(rules))) return undefined;
     await install();
-    const endMs = clock.nowMs() + INSTALLATION.maxMs;
+    const endMs = clock.nowMs() + patienceMs;
     while (!(await this.#isInForce(rules))) {
-      if (clock.nowMs() >= endMs) return "they have no effect";
-      await pause(clock, INSTALLATION.checkMs);
+      if (clock.nowMs() >= endMs)
+        return "they have no effect, or a firewall drops the UDP datagrams on loopback that test them";
+      await pause(clock, PATIENCE_CHECK_MS);
     }
     return undefined;
   }

@@ -68,7 +68,9 @@ async function startMachine(
   if (unused.length > 0) log.warn({ unused }, "these settings apply only to a command");
   let current = first;
   let isFileInForce = true;
-  const portBlocker = openMachinePorts(first.closedPortsFile, runtime, cleanup);
+  const configured = () =>
+    current.programs.flatMap(({ join, instances }) => ((identity ?? join) ? instances : []));
+  const portBlocker = openMachinePorts(first.closedPortsFile, configured, runtime, cleanup);
   const open = (config: ProgramConfig, own: CleanupStack) =>
     openProgram(config, runtime, own, { traits: {}, portBlocker });
   const programs = new ProgramManager(first.programs, {

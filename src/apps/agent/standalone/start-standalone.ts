@@ -1,7 +1,11 @@
 import { systemNetwork } from "../../../shared/network/local-network.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { commandOnlySettings } from "../application/config.ts";
-import { type ApplicationOptions, openApplication } from "../application/open-application.ts";
+import {
+  type ApplicationOptions,
+  type ApplicationProxy,
+  openApplication,
+} from "../application/open-application.ts";
 import { type RunningAgent, startApplication } from "../application/running-agent.ts";
 import { openMachinePorts } from "../closed-ports/io/open-machine-ports.ts";
 import {
@@ -44,16 +48,19 @@ export async function startStandalone(
   if (hasCommand)
     for (const warning of await takenPortWarnings(config, systemNetwork)) log.warn({}, warning);
   await openWorkloadDir(config, identity, log, cleanup);
+  let opened: ApplicationProxy | undefined;
+  const configured = () => (identity ? (opened?.config ?? config).instances : []);
   const options: ApplicationOptions = {
     traits: { passesOutside: hasCommand, refusesOutside: config.refuseOutsideHosts },
     member: joined?.identity,
     identity,
     hasCommand,
-    portBlocker: openMachinePorts(config.closedPortsFile, runtime, cleanup),
+    portBlocker: openMachinePorts(config.closedPortsFile, configured, runtime, cleanup),
     fixed: hasCommand ? IN_COMMAND_ENVIRONMENT : [],
     ...(movesDefaultPorts && { choosePorts: (one) => choosePorts(one, circumstances) }),
   };
   const application = await openApplication(config, runtime, options, cleanup);
+  opened = application;
   const agent = await startApplication(config.role, application, runtime, cleanup);
   if (
     movesDefaultPorts &&

@@ -1,6 +1,6 @@
-import { existsSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import type { PortBlocker } from "../../../../proxy/direct-access.ts";
+import type { InboundInstance } from "../../../../proxy/inbound-address.ts";
 import { CLOSED_PORTS_FILE } from "../../../../shared/files/formats.ts";
 import { makeFolder } from "../../../../shared/files/make-folder.ts";
 import { systemNetwork } from "../../../../shared/network/local-network.ts";
@@ -14,8 +14,11 @@ import { MachinePorts } from "../machine-ports.ts";
 import { closedPortsSchema, installPortRules } from "./close-ports.ts";
 import { isProven } from "./rule-proof.ts";
 
-/** Saved ports must open again even if no proxy is left to ask for a review. */
-const REVIEW_MS = 10_000;
+/** A removed instance's port must open even if no proxy is left to ask for a review. */
+const REVIEW_MS = 1_000;
+
+/** The time in which a privileged unit starts and installs the rules. */
+const DELEGATED_PATIENCE_MS = 5_000;
 
 const ADVICE = {
   own: "--direct-access blocked needs Linux 5.11, the package nftables and NET_ADMIN",
@@ -24,10 +27,12 @@ const ADVICE = {
 
 /**
  * @param closedPortsFile if set, another process installs the rules for the ports in this file
+ * @param configured returns the instances in the current settings that have an identity
  * @throws MeshError if the file is unreadable or comes from a later release
  */
 export function openMachinePorts(
   closedPortsFile: string | undefined,
+  configured: () => readonly InboundInstance[],
   { cache, log }: Pick<ProcessRuntime, "cache" | "log">,
   cleanup: CleanupStack,
 ): PortBlocker {
@@ -42,15 +47,17 @@ export function openMachinePorts(
     network: systemNetwork,
     table,
     saved: file.saved ?? [],
-    advice: closedPortsFile === undefined ? ADVICE.own : ADVICE.delegated,
+    configured,
+    ...(closedPortsFile === undefined
+      ? { advice: ADVICE.own }
+      : { advice: ADVICE.delegated, patienceMs: DELEGATED_PATIENCE_MS }),
     async install(ports) {
       makeFolder(folder.path);
       await file.save(ports);
       if (closedPortsFile === undefined && cache.mayWrite()) await installPortRules(path, ports);
     },
   });
-  if (existsSync(path))
-    cleanup.defer(repeatTogether(clock, REVIEW_MS, () => void blocker.review()));
+  cleanup.defer(repeatTogether(clock, REVIEW_MS, () => void blocker.review()));
   cleanup.defer(() => {
     const { ports } = blocker;
     const message = `the application's ports stay closed to other machines, so that a restart opens nothing. To open them, run: nft delete table inet ${table}`;
