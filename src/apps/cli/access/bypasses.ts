@@ -17,7 +17,7 @@ import { printable } from "../table.ts";
 const CLOSING = { maxMs: 8_000, checkMs: 200 };
 
 const REMEDY =
-  "To close an application's ports, let it listen only on 127.0.0.1, or set directAccess to blocked. If another firewall closes them, set it to firewalled.";
+  "An application's ports count as closed if it listens only on 127.0.0.1, if an agent on its machine blocks them (directAccess: blocked; the agent logs a failure), or if you state that another firewall does (directAccess: firewalled).";
 
 /** Whether a resource of each kind refuses some caller. */
 const REFUSES: Readonly<

@@ -15,6 +15,7 @@ import {
   describeBackend,
   resolveServiceKey,
 } from "../../../../routing/core/split.ts";
+import { enforcesGuards } from "../../../../shared/core/agent-labels.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
 import { implies } from "./match-overlap.ts";
@@ -79,7 +80,7 @@ export function weakGuardWarnings(
   const guarded = [...rules.guards, ...rules.rules].filter(
     ({ spec }) => spec.jwt ?? spec.externalAuth ?? spec.networks,
   );
-  const isReachable = guarded.length > 0 && (known(own) ?? []).length > 0;
+  const isReachable = guarded.length > 0 && (known(own) ?? []).some((one) => !enforcesGuards(one));
   const lines = guarded.flatMap(({ name, spec: { externalAuth } }) => {
     if (externalAuth === undefined) return [];
     const [service, { port }] = [resolveServiceKey(externalAuth.service, own), externalAuth];
@@ -102,7 +103,7 @@ export function weakGuardWarnings(
   if (isOpen) lines.push("cors lets every web page act with a visitor's cookies; name the origins");
   if (isReachable)
     lines.push(
-      `the guards of ${formatNames(guarded.map(({ name }) => name))} do not hold for callers that reach the instances without these rules; put them into a gateway's Route, and admit only the gateway by an Access`,
+      `the guards of ${formatNames(guarded.map(({ name }) => name))} do not hold for callers that reach the instances without these rules, because not every instance enforces guards; run each behind a joined agent, or put the guards into a gateway's Route and admit only the gateway by an Access`,
     );
   return lines;
 }
