@@ -196,11 +196,11 @@ export const OUTPUT_PROBES: readonly OutputProbe[] = [
     snapshot: "metrics",
     read: async ({ at }) => familiesOf(await page(at.agent, "/metrics")),
   },
-  // `weir_docker` is a table of nftables.
+  // `weir_docker` and `weir_ports_docker` are tables of nftables.
   {
     name: "source",
     snapshot: "metrics",
-    read: async () => sourceLiterals(/weir_(?!docker")[a-z0-9_]+/),
+    read: async () => sourceLiterals(/weir_(?!(?:ports_)?docker")[a-z0-9_]+/),
   },
 ];
 
