@@ -62,6 +62,7 @@ export class Container {
       ],
       ...["unshare", "--mount", "sh", "-ec", BOOT, "boot"],
       `--machine=${machine.name}`,
+      "--capability=CAP_NET_ADMIN",
       `--network-namespace-path=/run/netns/${machine.name}`,
       `--bind-ro=${artifacts.oldPackages}:/packages/old`,
       `--bind-ro=${artifacts.newPackages}:/packages/new`,
