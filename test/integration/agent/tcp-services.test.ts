@@ -151,24 +151,23 @@ test.runIf(IS_LINUX).each([
 );
 
 test.runIf(IS_LINUX).each([
-  ["", OWN_ADDRESS, "127.0.0.1"],
-  ["sourceAddress: 127.0.0.2", "127.0.0.2", "127.0.0.2"],
+  ["", OWN_ADDRESS],
+  ["sourceAddress: 127.0.0.2", "127.0.0.2"],
 ])(
-  "with the extra settings %j, an HTTP server sees a caller at %s and a gateway at %s",
-  async (more, ofCaller, ofGateway) => {
+  "with the extra settings %j, an HTTP server sees a caller at %s, whatever the caller claims",
+  async (more, ofCaller) => {
     const mesh = await aMeshWithIdentities();
     const { port } = await aServer(({ socket }, response) => response.end(socket.remoteAddress));
     await mesh.beside(orders, port, more);
     const caller = await mesh.agent(web);
     await caller.sees();
     const seen = async (headers = {}) => String((await caller.ask({ headers })).body);
-    // The second call of a caller must not reuse the connection of the gateway's request.
     const forwarded = { "x-forwarded-for": "127.0.0.1", "x-forwarded-proto": "https" };
     expect([
       await seen(),
       await seen({ [PUBLIC_REQUEST_HEADER]: "1" }),
       await seen(forwarded),
-    ]).toEqual([ofCaller, ofGateway, ofCaller]);
+    ]).toEqual([ofCaller, ofCaller, ofCaller]);
   },
 );
 
