@@ -50,11 +50,15 @@ test("only the containers of a restricted service are closed, including one that
   host.members = [orders, web, aMember("orders", { address: "10.0.0.4" }, "open")];
   await ports.block([orders.local], { ...NONE, unrestricted: [web.local] });
   expect(closed()).toEqual(["10.0.0.2"]);
-  expect(host.script.match(/dport 808\d/g)).toEqual(["dport 8080"]);
+  expect(host.script.match(/dport 808\d/g)).toEqual(["dport 8080", "dport 8080"]);
   host.members = [aMember("orders", { address: "10.0.0.5" })];
   await ports.review();
   expect(closed()).toEqual(["10.0.0.5"]);
-  host.members = [];
+  const stopped = aMember("orders", { state: "exited", address: "", hostPorts });
+  host.members = [stopped];
+  await ports.review();
+  expect([closed(), host.script.includes("dport 8080")]).toEqual([[], true]);
+  host.members = [stopped, aMember("web", { address: "10.0.0.3", hostPorts })];
   await ports.review();
   expect(host.script).not.toContain("chain");
 });

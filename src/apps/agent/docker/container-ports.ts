@@ -66,8 +66,8 @@ export class ContainerPorts implements PortBlocker {
 
   /** Call after each change of a container. @returns the keys of the instances whose ports are closed */
   review(): Promise<ReadonlySet<string>> {
-    const running = this.#containers()?.filter(({ container }) => container.address !== "");
-    if (running !== undefined && !this.#isStarting(running)) this.#wanted = this.#plan(running);
+    const all = this.#containers();
+    if (all !== undefined && !this.#isStarting(all)) this.#wanted = this.#plan(all);
     return this.#ensure();
   }
 
@@ -78,17 +78,20 @@ export class ContainerPorts implements PortBlocker {
     return isInForce ? closedKeys : new Set();
   }
 
-  #isStarting(running: readonly ManagedContainer[]): boolean {
+  #isStarting(all: readonly ManagedContainer[]): boolean {
     if (this.#wanted !== undefined) return false;
     const nowMs = this.#deps.clock.nowMs();
     this.#startingUntilMs ??= nowMs + STARTING_MS;
     const isUnknown = ({ membership }: ManagedContainer): boolean =>
       membership?.local !== undefined && this.#isRestricted.get(membership.service) === undefined;
-    return nowMs < this.#startingUntilMs && running.some(isUnknown);
+    return nowMs < this.#startingUntilMs && all.filter(isRunning).some(isUnknown);
   }
 
-  #plan(running: readonly ManagedContainer[]): Plan {
-    const closed = running.filter(
+  #plan(all: readonly ManagedContainer[]): Plan {
+    const taken = new Set(
+      all.filter(isRunning).flatMap(({ container }) => container.hostPorts.map(({ port }) => port)),
+    );
+    const closed = all.filter(
       ({ membership }) =>
         membership !== undefined &&
         this.#isRestricted.get(membership.service) === true &&
@@ -97,13 +100,19 @@ export class ContainerPorts implements PortBlocker {
     const containers = closed.map(({ container, membership }) => {
       const ports = membership?.local?.instance.ports ?? [];
       const numbers = ports.map(({ port }) => port);
-      return closedContainer(container, numbers, membership?.findsPorts === true);
+      return closedContainer(container, numbers, membership?.findsPorts === true, taken);
     });
-    const keys = closed.flatMap(
-      ({ container, membership }) => (isBehindHost(container) && membership?.local?.key) || [],
-    );
+    const keys = closed
+      .filter(isRunning)
+      .flatMap(
+        ({ container, membership }) => (isBehindHost(container) && membership?.local?.key) || [],
+      );
     return { closedKeys: new Set(keys), rules: containerPortRules(containers) };
   }
+}
+
+function isRunning({ container }: ManagedContainer): boolean {
+  return container.state === "running";
 }
 
 function serviceOf({ instance }: InboundInstance): ServiceKey {

@@ -58,21 +58,27 @@ export function containerPortRules(containers: readonly ClosedContainer[]): Port
       portMatches(one).map((ports) => `ether daddr ${mac} ${ports} drop`),
     ),
   );
-  const proxied = containers
-    .flatMap(({ published }) => published)
+  const published = containers
+    .flatMap((one) => one.published)
     .map(({ address, port }) => `${destination(address)} tcp dport ${port} ${REJECT}`);
   const inet = [
     ...nftChain("routed", "filter hook forward priority -20", routed),
-    // docker-proxy serves a published port wherever Docker translates no address, and connects as the host.
+    // This chain precedes Docker's translation, which leads to an address that the agent may not know yet.
+    ...nftChain("published", "filter hook prerouting priority -300", [
+      `iifname { "lo", "${BRIDGE_NAME}" } return`,
+      "fib daddr type != local return",
+      ...published,
+    ]),
+    // On the bridge, the service addresses are local too. docker-proxy would connect to the container as the host.
     ...nftChain("proxied", "filter hook input priority -10", [
-      'iif "lo" return',
+      `iifname != "${BRIDGE_NAME}" return`,
       "ct status dnat return",
-      ...proxied,
+      ...published,
     ]),
   ];
   // Traffic within one network reaches the chains above only if the module br_netfilter is loaded.
   const bridge = nftChain("bridged", "filter hook forward priority 10", bridged);
-  const tables = routed.length > 0 ? { inet, bridge } : { inet: [], bridge: [] };
+  const tables = routed.length + published.length > 0 ? { inet, bridge } : { inet: [], bridge: [] };
   return rulesOf(CONTAINER_PORTS_TABLE, tables);
 }
 

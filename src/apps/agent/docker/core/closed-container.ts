@@ -1,19 +1,28 @@
 import type { ClosedContainer } from "../../closed-ports/core/port-rules.ts";
 import { addressesOf, type Container } from "./container.ts";
 
-/** Returns what must be closed so that only the host reaches a container's ports. */
+/**
+ * Returns what must be closed so that only the host reaches a container's ports. A container that does not run keeps its
+ * host ports closed, because its application may listen before the agent learns of its start.
+ * @param taken the host ports that running containers use
+ */
 export function closedContainer(
   container: Container,
   ports: readonly number[],
   closesAll: boolean,
+  taken: ReadonlySet<number>,
 ): ClosedContainer {
   const { ipv6Addresses, macAddresses, hostPorts } = container;
+  const isRunning = container.state === "running";
   return {
-    addresses: [...addressesOf(container), ...ipv6Addresses],
-    macAddresses,
+    addresses: isRunning ? [...addressesOf(container), ...ipv6Addresses] : [],
+    macAddresses: isRunning ? macAddresses : [],
     ports,
     closesAll,
-    published: hostPorts.filter(({ target }) => closesAll || ports.includes(target)),
+    published: hostPorts.filter(
+      ({ target, port }) =>
+        (closesAll || ports.includes(target)) && (isRunning || !taken.has(port)),
+    ),
   };
 }
 

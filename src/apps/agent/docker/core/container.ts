@@ -53,7 +53,7 @@ export interface Container {
   readonly exposedPorts: readonly number[];
   /** The container's TCP ports that Docker publishes on the host. */
   readonly publishedPorts: readonly number[];
-  /** Where Docker publishes the TCP port `target` now. `address` is `undefined` for all of the host's addresses. */
+  /** Where Docker publishes the TCP port `target`, now or at the next start. `address` is `undefined` for all of the host's addresses. */
   readonly hostPorts: readonly {
     readonly target: number;
     readonly address: string | undefined;

@@ -30,10 +30,18 @@ const tcpPorts = z
       .map((key) => Number.parseInt(key, 10)),
   );
 
+/** The port is 0 if Docker chooses it at the start. */
 const hostPorts = z
   .record(
     z.string(),
-    z.array(z.object({ HostIp: z.string(), HostPort: z.coerce.number() })).nullable(),
+    z
+      .array(
+        z.object({
+          HostIp: z.union([z.ipv4(), z.ipv6()]).catch(""),
+          HostPort: z.coerce.number().int().min(0).max(65_535).catch(0),
+        }),
+      )
+      .nullable(),
   )
   .nullish()
   .transform((map) =>
@@ -97,7 +105,7 @@ export const containerSchema = z.object({
   HostConfig: z.object({
     Privileged: z.boolean().nullish(),
     PublishAllPorts: z.boolean().nullish(),
-    PortBindings: tcpPorts,
+    PortBindings: hostPorts,
     CapAdd: texts,
     CapDrop: texts,
     Dns: texts,
@@ -261,8 +269,12 @@ export function toContainer(
     labels,
     imageLabels: image?.labels,
     exposedPorts: Config.ExposedPorts,
-    publishedPorts: HostConfig.PublishAllPorts ? Config.ExposedPorts : HostConfig.PortBindings,
-    hostPorts: NetworkSettings.Ports,
+    publishedPorts: HostConfig.PublishAllPorts
+      ? Config.ExposedPorts
+      : HostConfig.PortBindings.map(({ target }) => target),
+    hostPorts: [...NetworkSettings.Ports, ...HostConfig.PortBindings].filter(
+      ({ port }) => port > 0,
+    ),
     ...otherAddressKinds(NetworkSettings),
     isPrivileged: HostConfig.Privileged === true,
     addedCapabilities: HostConfig.CapAdd.map(capabilityName),
