@@ -178,7 +178,7 @@ export interface Exchange {
   readonly clientAddress: string;
   /** Unset if the client has no identity. */
   readonly caller?: InboundCaller | undefined;
-  /** Whether the request has the header that marks a gateway's requests, whoever has set it. Default: `false`. */
+  /** Whether the request has the header that marks a gateway's requests, from any sender. Default: `false`. */
   readonly hasPublicMark?: boolean;
   /** The encoded `RequestView` that the client has sent, or `""`. */
   readonly view?: string;

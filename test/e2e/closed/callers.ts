@@ -87,7 +87,7 @@ export class Callers {
           way(", guarded path spelled otherwise", false, "/x/../%61dmin"),
           way(", guarded path with a token", true, "/admin", bearer),
           withCondition(way(", forged caller", false, "/", FORGED), "forged"),
-          // Whoever holds a service's key can run a gateway.
+          // A client with a service's key could also run a gateway.
           ...(name === OWN_CERTIFICATE
             ? []
             : [withCondition(way(", as if local", false, "/", '-H "x-weir-public: 1"'), "local")]),

@@ -163,7 +163,7 @@ class Trial {
     const probing = async (): Promise<void> => {
       while (isChanging) {
         await this.#send(this.#site.callers, this.#directWays, ids);
-        // A restarting application cannot tell yet who has arrived.
+        // A restarting application cannot list its requests yet.
         for (const id of await this.#site.arrived().catch(() => [])) arrived.add(id);
       }
     };

@@ -38,7 +38,7 @@ function aMachine(saved: number[] = [], configured: InboundInstance[] = []) {
   return { clock, log, kernel, ports };
 }
 
-test("a machine whose services refuse nobody gets no rules", async () => {
+test("a machine whose services refuse no caller gets no rules", async () => {
   const { ports, kernel } = aMachine();
   await ports.block([], { undecided: [at("a", 80)], unrestricted: [at("b", 81)] });
   expect(kernel.installs).toBe(0);
