@@ -14,13 +14,14 @@ filebeat.inputs:
       - _SYSTEMD_UNIT=weir-gateway.service
       - _SYSTEMD_UNIT=weir-gateway-standby.service
 
-  # All instances of weir-program@.service, which systemd puts in one slice. A pattern in `units` would miss instances
-  # that first run after Filebeat has started, because journalctl expands patterns only once. The slice needs its own
+  # All instances of weir-program@.service and weir-ports@.service, each in one slice. A pattern in `units` would miss instances
+  # that first run after Filebeat has started, because journalctl expands patterns only once. The slices need their own
   # input, because an entry must match every field that an input names.
   - type: journald
     id: weir-programs
     include_matches.match:
       - '_SYSTEMD_SLICE=system-weir\x2dprogram.slice'
+      - '_SYSTEMD_SLICE=system-weir\x2dports.slice'
 
   # Containers: enable this one instead. It reads the logs of all containers; limit the paths to Weir's.
   - type: filestream

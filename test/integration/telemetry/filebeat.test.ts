@@ -36,14 +36,13 @@ function journalFieldsOf(unit: string): JournalFields {
   ]);
 }
 
-test.each(readdirSync(repositoryFile("packaging/systemd")))(
-  "Filebeat reads the journal of %s exactly once",
-  (file) => {
-    // `journalFieldsOf` assumes the default slice.
-    expect(textOf(`packaging/systemd/${file}`)).not.toMatch(/^Slice=/m);
-    expect(inputsReading(journalFieldsOf(file.replace("@", "@orders")))).toBe(1);
-  },
-);
+test.each(
+  readdirSync(repositoryFile("packaging/systemd")).filter((file) => file.endsWith(".service")),
+)("Filebeat reads the journal of %s exactly once", (file) => {
+  // `journalFieldsOf` assumes the default slice.
+  expect(textOf(`packaging/systemd/${file}`)).not.toMatch(/^Slice=/m);
+  expect(inputsReading(journalFieldsOf(file.replace("@", "@orders")))).toBe(1);
+});
 
 test("Filebeat reads the journal of the standby unit that serves while the gateway restarts", () => {
   const [, unit = ""] =

@@ -136,6 +136,7 @@ const GROUPS = {
       "image",
       "podControlPlane",
       "podUser",
+      "directAccess",
       "clusterDomain",
       "webhook*",
       "agent*",
