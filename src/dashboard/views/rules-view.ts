@@ -24,7 +24,7 @@ export function RulesSection({ query, isGateway = false }: { query: string; isGa
     rules = [],
     guards = [],
     limits = {},
-    access = { bypasses: [], bypassCount: 0, firewalledCount: 0 },
+    access = { unguardedCount: 0, bypasses: [], bypassCount: 0, firewalledCount: 0 },
   } = usePolled("rules?", REFRESH_MS, query).answer ?? {};
   const hosts = hostsOf(rules);
   return [
