@@ -638,10 +638,11 @@ export class DataPlane {
 
 function undeclaredNames(
   table: ServiceTable,
-  { config: { namespace }, isInPod = false, podNames }: DataPlaneOptions,
+  { config: { namespace, timeouts }, isInPod = false, podNames }: DataPlaneOptions,
   { clock, log, identity, nameResolver: resolver }: DataPlaneDependencies,
 ): MeshHostDetector | undefined {
-  const services = createServiceLookups(table, SERVICE_WAIT_MS);
+  const waitMs = { toGuess: SERVICE_WAIT_MS, toFail: timeouts.request };
+  const services = { ...createServiceLookups(table), waitMs };
   const isStrict = (): boolean => identity?.trust().mode === "strict";
   const place = { namespace, isInPod, podNames, isStrict };
   return resolver && new MeshHostDetector({ ...services, ...place, clock, log, resolver });

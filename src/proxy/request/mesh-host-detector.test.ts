@@ -13,6 +13,7 @@ function namesOf(
   isStrict = false,
 ) {
   const [clock, warnings] = [new FakeClock(), [] as string[]];
+  const waits: number[] = [];
   const names = new MeshHostDetector({
     clock,
     isInPod,
@@ -31,9 +32,13 @@ function namesOf(
         });
       },
     },
-    exists: async ({ namespace, service }) => services.get(`${namespace}/${service}`),
+    waitMs: { toGuess: 2_000, toFail: 15_000 },
+    async exists({ namespace, service }, waitMs) {
+      waits.push(waitMs);
+      return services.get(`${namespace}/${service}`);
+    },
   });
-  return { names, clock, warnings };
+  return { names, clock, warnings, waits };
 }
 
 const SERVICES = new Map([
@@ -207,6 +212,18 @@ test("while the control plane is down, a pod remembers which host names are mesh
   void names.isService("cart");
   await waitUntil(async () => expect(await names.isService("cart")).toBe(true));
 });
+
+test.for([
+  [true, 15_000],
+  [false, 2_000],
+] as const)(
+  "a pod waits longer for the control plane if it may not guess: %s",
+  async ([isStrict, ms]) => {
+    const { names, waits } = namesOf(true, [], new Map(), undefined, undefined, isStrict);
+    await names.isService("orders");
+    expect(waits).toEqual([ms]);
+  },
+);
 
 test("in a strict mesh, a pod keeps what it knows during an outage, and guesses no other name", async () => {
   const services = new Map<string, boolean | undefined>(SERVICES);

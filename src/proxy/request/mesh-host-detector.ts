@@ -26,8 +26,10 @@ export interface MeshHostDetectorOptions {
   readonly podNames?: PodNames | undefined;
   /** Whether the mesh is strict, so that a pod must not guess that a name is outside it. */
   readonly isStrict: () => boolean;
+  /** How long to wait for the control plane before a guess, and before a call that may not guess fails. */
+  readonly waitMs: { readonly toGuess: number; readonly toFail: number };
   /** Checks whether a service exists. Resolves with `undefined` if the control plane does not respond in time. */
-  readonly exists: (named: NamedService) => Promise<boolean | undefined>;
+  readonly exists: (named: NamedService, waitMs: number) => Promise<boolean | undefined>;
   /** Returns this agent's cached state of a service. */
   readonly known: (
     named: NamedService,
@@ -36,11 +38,10 @@ export interface MeshHostDetectorOptions {
 
 export function createServiceLookups(
   table: ServiceTable,
-  waitMs: number,
 ): Pick<MeshHostDetectorOptions, "exists" | "known"> {
   return {
     known: ({ namespace, service }) => table.lookup(namespace, service),
-    async exists({ namespace, service }) {
+    async exists({ namespace, service }, waitMs) {
       const found = await table.waitFor(namespace, service, waitMs);
       return found && table.entry(found.key)?.exists;
     },
@@ -180,7 +181,7 @@ export class MeshHostDetector {
   }
 
   async #review(decision: Decision, given: NamedService, host: string): Promise<void> {
-    const { clock, isInPod, exists } = this.#options;
+    const { clock, isInPod, exists, waitMs } = this.#options;
     const name = hostName(host);
     decision.named = await this.#search(name);
     const named = decision.named ?? given;
@@ -191,9 +192,11 @@ export class MeshHostDetector {
     if (isDomain) decision.isService = false;
     else if (!isInPod && (await this.#resolves(name))) {
       decision.isService = false;
-      void exists(named).then((isSo) => isSo && this.#report(decision, host, RESOLVES));
+      void exists(named, waitMs.toGuess).then(
+        (isSo) => isSo && this.#report(decision, host, RESOLVES),
+      );
     } else {
-      const isSo = await exists(named);
+      const isSo = await exists(named, this.#mayGuess ? waitMs.toGuess : waitMs.toFail);
       decision.isService = isSo ?? decision.isService;
       const goesAround = decision.isService === undefined ? this.#mayGuess : !decision.isService;
       if (isInPod && isSo === undefined && goesAround) this.#report(decision, host, UNKNOWN);
