@@ -1,8 +1,13 @@
 import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
-import { systemProgram } from "../../upstreams/io/capture.ts";
 
 const TIMEOUT_MS = 20_000;
+
+/** Prefers an absolute path, because /usr/sbin is not in the PATH of ordinary users. */
+export function systemProgram(name: string): string {
+  return existsSync(`/usr/sbin/${name}`) ? `/usr/sbin/${name}` : name;
+}
 
 /**
  * @param explain turns the program's complaint into the error's message

@@ -1,5 +1,4 @@
 import { spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
 import { CAPTURE_PORT } from "../../../../routing/core/upstream-places.ts";
 import type { HostPort } from "../../../../shared/core/host-port.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
@@ -8,6 +7,7 @@ import type { Log } from "../../../../shared/log/log.ts";
 import { tcpProber } from "../../../../shared/probe/tcp-prober.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
 import type { ConfigChange } from "../../runtime/change.ts";
+import { systemProgram } from "../../runtime/io/network-program.ts";
 import {
   type CaptureOptions,
   type CaptureRules,
@@ -148,11 +148,6 @@ export async function applyCaptureRules(rules: CaptureRules): Promise<(() => voi
   }
   const handle = [...output.matchAll(/^add table inet \S+ # handle (\d+)/gm)].at(-1)?.[1];
   return handle ? () => void nft(["delete", "table", "inet", "handle", handle]) : undefined;
-}
-
-/** Prefers an absolute path, because /usr/sbin is not in the PATH of ordinary users. */
-export function systemProgram(name: string): string {
-  return existsSync(`/usr/sbin/${name}`) ? `/usr/sbin/${name}` : name;
 }
 
 function nft(args: readonly string[], input = ""): { output: string; problem: string | undefined } {
