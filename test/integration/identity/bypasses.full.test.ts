@@ -125,3 +125,13 @@ test("weir close-ports refuses another file without quoting it", async () => {
   expect(weir.stderr).toMatch(/shadow is not the --closed-ports-file of an agent/);
   expect(weir.stdout + weir.stderr).not.toContain("secret");
 });
+
+test.for([
+  ["--direct-access=blocked", true],
+  ["--closed-ports-file=ports", false],
+] as const)("an agent that has not joined reports %s: %s", async ([flag, isReported]) => {
+  const args = ["agent", "--server=127.0.0.1:1", "--listen=127.0.0.1:0", "--admin=127.0.0.1:0"];
+  const agent = new WeirProcess([...args, "--state-dir=state", flag], { cwd: scratchFolder() });
+  await agent.line(/is up/, PATIENCE);
+  expect((agent.stdout + agent.stderr).includes("closes no port")).toBe(isReported);
+});

@@ -21,6 +21,7 @@ import { withoutSecrets } from "../../../shared/config/without-secrets.ts";
 import type { DirectAccessMode } from "../../../shared/core/direct-access.ts";
 import { isLoopback } from "../../../shared/core/loopback.ts";
 import type { MeshError } from "../../../shared/core/mesh-error.ts";
+import type { Log } from "../../../shared/log/log.ts";
 import { type AgentConfigInput, exposedTokenViolations } from "../config/input.ts";
 import { type AgentSettings, commandFields } from "../config/schema.ts";
 import { exposedTcpPortViolations, parseTcpPorts, type TcpPort } from "../config/tcp.ts";
@@ -121,6 +122,19 @@ function directAccessMode(settings: ApplicationSettings): DirectAccessMode | und
   if (directAccess !== undefined) return directAccess;
   if (captureAllow.length > 0) return "firewalled";
   return capture || closedPortsFile !== undefined ? "blocked" : undefined;
+}
+
+/** Reports only a setting that the user has written, because the units and `--capture` imply it in every mesh. */
+export function warnOfIdleBlocking(config: ApplicationConfig, hasJoined: boolean, log: Log): void {
+  const isRequested =
+    directAccessMode(config) === "blocked"
+      ? config.directAccess !== undefined
+      : config.instances.some(({ directAccess }) => directAccess === "blocked");
+  if (isRequested && !hasJoined)
+    log.warn(
+      {},
+      "--direct-access blocked (directAccess) closes no port, because this agent has not joined a secured mesh",
+    );
 }
 
 /** Reports duplicate listen addresses, which would otherwise fail at startup as if another process held the port. */

@@ -1,7 +1,7 @@
 import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
 import { type CleanupStack, startWithCleanup } from "../../../shared/process/cleanup-stack.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
-import { commandOnlySettings } from "../application/config.ts";
+import { commandOnlySettings, warnOfIdleBlocking } from "../application/config.ts";
 import { planApplicationReload } from "../application/reload-plan.ts";
 import { rejectRoleChange } from "../application/running-agent.ts";
 import { openMachinePorts } from "../closed-ports/io/open-machine-ports.ts";
@@ -71,8 +71,10 @@ async function startMachine(
   const configured = () =>
     current.programs.flatMap(({ join, instances }) => ((identity ?? join) ? instances : []));
   const portBlocker = openMachinePorts(first.closedPortsFile, configured, runtime, cleanup);
-  const open = (config: ProgramConfig, own: CleanupStack) =>
-    openProgram(config, runtime, own, { traits: {}, portBlocker });
+  const open = (config: ProgramConfig, own: CleanupStack) => {
+    warnOfIdleBlocking(config, (identity ?? config.join) !== undefined, log);
+    return openProgram(config, runtime, own, { traits: {}, portBlocker });
+  };
   const programs = new ProgramManager(first.programs, {
     clock,
     random: Math.random,

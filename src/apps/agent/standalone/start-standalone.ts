@@ -1,6 +1,6 @@
 import { systemNetwork } from "../../../shared/network/local-network.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
-import { commandOnlySettings } from "../application/config.ts";
+import { commandOnlySettings, warnOfIdleBlocking } from "../application/config.ts";
 import {
   type ApplicationOptions,
   type ApplicationProxy,
@@ -47,6 +47,7 @@ export async function startStandalone(
   const circumstances = { hasCommand, hasIdentity: identity !== undefined, hasYielded };
   if (hasCommand)
     for (const warning of await takenPortWarnings(config, systemNetwork)) log.warn({}, warning);
+  warnOfIdleBlocking(config, circumstances.hasIdentity, log);
   await openWorkloadDir(config, identity, log, cleanup);
   let opened: ApplicationProxy | undefined;
   const configured = () => (identity ? (opened?.config ?? config).instances : []);
