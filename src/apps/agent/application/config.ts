@@ -117,7 +117,9 @@ export function applicationConfig(
 }
 
 /** Returns the mode of the instances that set none. Weir cannot vouch for the networks that `captureAllow` exempts. */
-function directAccessMode(settings: ApplicationSettings): DirectAccessMode | undefined {
+function directAccessMode(
+  settings: ApplicationSettings | ApplicationConfig,
+): DirectAccessMode | undefined {
   const { directAccess, capture, captureAllow, closedPortsFile } = settings;
   if (directAccess !== undefined) return directAccess;
   if (captureAllow.length > 0) return "firewalled";
