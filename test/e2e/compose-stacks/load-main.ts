@@ -2,6 +2,7 @@
 
 import { request } from "node:http";
 import { text } from "node:stream/consumers";
+import { LoadLoop } from "../../support/load/load-loop.ts";
 import type { Exchange } from "./load.ts";
 
 const INTERVAL_MS = 200;
@@ -22,12 +23,12 @@ function send(url: string): Promise<Pick<Exchange, "status" | "body">> {
   });
 }
 
-setInterval(() => {
+new LoadLoop({ everyMs: INTERVAL_MS }, async () => {
   const startMs = Date.now();
   process.stdout.write(`${JSON.stringify({ startMs })}\n`);
-  void send(process.argv[2] ?? "")
-    .catch((error: Error) => ({ status: 0, body: error.message }))
-    .then((outcome) =>
-      process.stdout.write(`${JSON.stringify({ startMs, endMs: Date.now(), ...outcome })}\n`),
-    );
-}, INTERVAL_MS);
+  const outcome = await send(process.argv[2] ?? "").catch((error: Error) => ({
+    status: 0,
+    body: error.message,
+  }));
+  process.stdout.write(`${JSON.stringify({ startMs, endMs: Date.now(), ...outcome })}\n`);
+});

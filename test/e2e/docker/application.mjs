@@ -1,4 +1,4 @@
-// The servers and clients of the Docker run. The program has no dependencies, and exits immediately on SIGTERM.
+// The servers and clients of the Docker run. The program needs no packages, and exits immediately on SIGTERM.
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import http from "node:http";
@@ -82,12 +82,11 @@ function connectTcp(target) {
 
 /** Starts ten POSTs and ten gRPC calls a second without retries, uses one TCP connection, and prints its totals. */
 async function load(caller, httpTarget, grpcTarget, tcpTarget) {
-  const totals = { requests: 0, failed: 0, wrong: 0, slowestMs: 0, version: "", problems: [] };
-  const note = (kind, problem) => {
-    totals[kind]++;
-    if (totals.problems.length < 5)
-      totals.problems.push(`${new Date().toISOString()} ${caller}: ${problem}`);
-  };
+  // Imported here, because stripping its types would slow down the start of every server.
+  const { LoadLoop } = await import("../../support/load/load-loop.ts");
+  const totals = { requests: 0, slowestMs: 0, version: "" };
+  const problems = { failed: [], wrong: [] };
+  const note = (kind, problem) => problems[kind].push(`${new Date().toISOString()} ${problem}`);
   const session = http2
     .connect(`http://${grpcTarget}`)
     .on("error", (error) => note("failed", error));
@@ -103,12 +102,14 @@ async function load(caller, httpTarget, grpcTarget, tcpTarget) {
       totals.version = got.version;
       if (got.body !== body || got.service !== "orders" || !got.caller?.endsWith(`/${caller}`))
         note("wrong", JSON.stringify(got));
-    } catch (error) {
-      note("failed", error);
+    } finally {
+      totals.slowestMs = Math.max(totals.slowestMs, Date.now() - pending.get(body));
+      pending.delete(body);
     }
-    totals.slowestMs = Math.max(totals.slowestMs, Date.now() - pending.get(body));
-    pending.delete(body);
   };
+  const loops = [(body) => post(`${httpTarget}/200`, body), (body) => callGrpc(session, body)].map(
+    (call) => new LoadLoop({ everyMs: 100 }, () => send(call)),
+  );
   let expected = "db";
   let echoedAtMs = 0;
   tcp.on("data", (echo) => {
@@ -116,12 +117,17 @@ async function load(caller, httpTarget, grpcTarget, tcpTarget) {
     [expected, echoedAtMs] = [expected.slice(echo.length), Date.now()];
   });
   for (;;) {
-    void send((body) => post(`${httpTarget}/200`, body));
-    void send((body) => callGrpc(session, body));
     expected += totals.requests;
     tcp.write(String(totals.requests));
+    const failures = [...problems.failed, ...loops.flatMap((loop) => loop.failures)];
     print({
       ...totals,
+      failed: failures.length,
+      wrong: problems.wrong.length,
+      problems: [...failures, ...problems.wrong]
+        .sort()
+        .slice(0, 5)
+        .map((line) => `${caller}: ${line}`),
       settledUntilMs: Math.min(tcp.destroyed ? Date.now() : echoedAtMs, ...pending.values()),
     });
     await delay(100);

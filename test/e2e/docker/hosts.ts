@@ -85,7 +85,7 @@ export async function prepareHosts(): Promise<Hosts> {
   if (process.env["WEIR_IMAGE"] === undefined)
     await own.run("docker compose -f ../../../examples/docker/weir.yaml build");
   await own.run(
-    "for version in 0 1; do docker build -q --build-arg NODE_IMAGE --build-arg VERSION=$version -t weir-e2e:$version .; done",
+    "for version in 0 1; do docker build -q --build-arg NODE_IMAGE --build-arg VERSION=$version -t weir-e2e:$version -f Dockerfile ../..; done",
   );
   // A container on the host's network reveals the engine's network namespace, which may differ from that of this process.
   await own.run(

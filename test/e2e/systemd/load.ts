@@ -1,5 +1,5 @@
 import { get } from "node:http";
-import { setTimeout as delay } from "node:timers/promises";
+import { LoadLoop } from "../../support/load/load-loop.ts";
 import type { Container } from "./container.ts";
 
 const PAUSE_MS = 50;
@@ -7,46 +7,47 @@ const TIMEOUT_MS = 20_000;
 
 /** Sends requests to the gateways. Each request opens a new connection, so a closed port always causes a failure. */
 export class GatewayLoad {
-  requests = 0;
-  failed = 0;
-  readonly #visitors = new Map<Container, () => Promise<void>>();
+  readonly #loops: LoadLoop[] = [];
+  readonly #visitors = new Map<Container, LoadLoop>();
   readonly #note: (line: string) => void;
 
   constructor(note: (line: string) => void) {
     this.#note = note;
   }
 
+  get requests(): number {
+    return this.#loops.reduce((sum, { endedCount }) => sum + endedCount, 0);
+  }
+
+  get failed(): number {
+    return this.#loops.flatMap(({ failures }) => failures).length;
+  }
+
   start(gateway: Container): void {
-    const stopping = new AbortController();
-    const visiting = this.#visit(gateway, stopping.signal);
-    this.#visitors.set(gateway, () => {
-      stopping.abort();
-      return visiting;
+    const { name, ip } = gateway;
+    let previous = "";
+    const loop = new LoadLoop({ pauseMs: PAUSE_MS }, async () => {
+      const outcome = await request(ip).catch(String);
+      const isNew = outcome !== previous;
+      previous = outcome;
+      if (outcome === "200 orders\n") return;
+      if (isNew) this.#note(`a request to ${name} failed: ${outcome.trim()}`);
+      throw new Error(outcome);
     });
+    this.#loops.push(loop);
+    this.#visitors.set(gateway, loop);
   }
 
   async stop(): Promise<void> {
-    await Promise.all(Array.from(this.#visitors.values(), (stop) => stop()));
+    await Promise.all(this.#loops.map((loop) => loop.stop()));
   }
 
   /** Pauses the load on `machines` during `outage`, as a load balancer would. */
   async without(machines: readonly Container[], outage: () => Promise<void>): Promise<void> {
     const gateways = machines.filter((one) => this.#visitors.has(one));
-    for (const gateway of gateways) await this.#visitors.get(gateway)?.();
+    for (const gateway of gateways) await this.#visitors.get(gateway)?.stop();
     await outage();
     for (const gateway of gateways) this.start(gateway);
-  }
-
-  async #visit({ name, ip }: Container, signal: AbortSignal): Promise<void> {
-    for (let previous = ""; !signal.aborted; await delay(PAUSE_MS)) {
-      const outcome = await request(ip).catch(String);
-      this.requests++;
-      if (outcome !== "200 orders\n") {
-        this.failed++;
-        if (outcome !== previous) this.#note(`a request to ${name} failed: ${outcome.trim()}`);
-      }
-      previous = outcome;
-    }
   }
 }
 
