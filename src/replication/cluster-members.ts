@@ -15,8 +15,6 @@ const SILENT_AFTER_MS = 3_000;
 const GIVEN_UP_AFTER_MS = 600_000;
 
 export interface MemberEvents {
-  /** Called when a settled replica joins. @param liveCount the number of live replicas, including both */
-  ready(liveCount: number, heartbeat: Heartbeat): void;
   /** Called when a newer process has this replica's id. This process must stop. */
   fenced(reason: string): void;
   /** Called after such a long loss of contact that this replica may have missed removals permanently. */
@@ -31,8 +29,6 @@ export class ClusterMembers {
   readonly #log: Log;
   readonly #listeners: MemberEvents[] = [];
   #wasConnected = false;
-  /** The epoch of each replica that was settled at its last heartbeat, by replica id. */
-  readonly #ready = new Map<string, number>();
 
   constructor(self: ReplicaRun, clock: Clock, log: Log, retentionMs?: number) {
     this.membership = new Membership(self, clock.nowMs(), retentionMs);
@@ -109,13 +105,9 @@ export class ClusterMembers {
   }
 
   heard(heartbeat: Heartbeat): void {
-    const { replicaId, epoch } = heartbeat.origin;
     // Measure the offset from the monotonic clock, because the wall clock may be adjusted before the next heartbeat.
     const nowMs = this.#clock.nowMs();
     this.#apply(this.membership.handleHeartbeat(heartbeat, nowMs, nowMs));
-    if (!heartbeat.flags.isSettled || this.#ready.get(replicaId) === epoch) return;
-    this.#ready.set(replicaId, epoch);
-    this.#tell((listener) => listener.ready(this.membership.liveIds().length, heartbeat));
   }
 
   left(control: ReplicaControlMessage): void {
@@ -140,8 +132,7 @@ export class ClusterMembers {
 
   #follow(change: MembershipChange): void {
     const { kind } = change;
-    if (kind === "dead" || kind === "left") this.#ready.delete(change.member.replicaId);
-    else if (kind === "fenced") this.#tell((listener) => listener.fenced(FENCED));
+    if (kind === "fenced") this.#tell((listener) => listener.fenced(FENCED));
     else if (kind === "stale") this.#tell((listener) => listener.stale());
     else if (kind === "paused" || kind === "connected")
       this.#tell((listener) => listener.renewed());

@@ -89,8 +89,6 @@ export interface ClusterContext {
 }
 
 export interface ClusterCallbacks extends CallHandlers {
-  /** Asks a fraction (0..1) of the streams to move to other replicas. */
-  rebalance(share: number, reason?: string, moveTo?: string): void;
   /** Called each second with whether all clients should move to another replica because this replica is cut off. */
   sendAway(isCutOff: boolean): void;
   /** Counts the client streams that could move to other replicas. */
@@ -361,10 +359,6 @@ export class Cluster {
 
   #memberEvents(duties: ClusterCallbacks): MemberEvents {
     return {
-      ready: (liveCount, { streams, origin }) => {
-        // A replica of release 0.1 reports no stream counts, and is assumed to have no streams.
-        if (streams === undefined) duties.rebalance(1 / liveCount, undefined, origin.replicaId);
-      },
       fenced: (reason) => duties.fenced(reason),
       stale: () => this.replicator.reload(),
       renewed: () => {

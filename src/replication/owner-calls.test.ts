@@ -123,8 +123,8 @@ describe("a replica that is asked for pending agents", () => {
     expect(await asked()).toMatchObject(answer);
   });
 
-  test("a query for pending agents to an older replica reports that its version does not support the query", async () => {
-    expect(await asked()).toContain("its release is too old");
+  test("a query for pending agents to a replica that serves no calls reports that as the reason", async () => {
+    expect(await asked()).toContain("the replica answers no calls");
   });
 
   test("a query for pending agents reports an unreadable reply or a timeout as the reason", async () => {

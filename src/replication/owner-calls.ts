@@ -178,7 +178,7 @@ function shortened(answer: PendingAgentsAnswer, count: number): PendingAgentsAns
 }
 
 const WHY: Readonly<Record<BusRequestError["reason"], string>> = {
-  "no-responders": "the replica answers no calls, because it is stopping or its release is too old",
+  "no-responders": "the replica answers no calls, because it is starting or stopping",
   timeout: "the replica did not answer in time",
   disconnected: "this replica is not connected to the bus",
   "too-large": "the bus takes no message of that size; raise its max_payload",

@@ -99,15 +99,15 @@ export class PeerPulls {
       return { isLoad: false, begin: () => ({ ...request, want: { kind, afterSeq } }) };
     }
     // The peer's first heartbeat schedules the comparison again.
-    if (peer.canNarrow === undefined) return undefined;
+    if (!peer.hasSentHeartbeat) return undefined;
     const lacksLog = [...peers.values()].some((one) => !one.canFollowLog(clock.nowMs()));
-    const isLoad = lacksLog || absence.isOpen || !peer.canNarrow;
+    const isLoad = lacksLog || absence.isOpen;
     return { isLoad, begin: () => ({ ...request, want: this.#beginComparison(peer, isLoad) }) };
   }
 
   #beginComparison(peer: PeerSyncState, isLoad: boolean): PullSelection {
     const { registry, absence, clusterClock, positions } = this.#options;
-    const narrows = peer.canNarrow === true && !absence.isOpen;
+    const narrows = !absence.isOpen;
     // A first load takes all tombstones, because they decide which saved instances may be restored.
     const endedAfterHlc =
       narrows && !peer.isNew ? registry.tombstones.keptAfterHlc(clusterClock.wallMs()) : 0;

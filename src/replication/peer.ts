@@ -30,8 +30,8 @@ export class PeerSyncState {
   mismatchCount = 0;
   loadCount = 0;
   repairCount = 0;
-  /** Whether the peer compares in two steps; `undefined` until its current run has sent a heartbeat. */
-  canNarrow: boolean | undefined;
+  /** Whether the peer's current run has sent a heartbeat. */
+  hasSentHeartbeat = false;
   /** Whether no comparison with the peer's current run has ended. */
   isNew = true;
   /** The epoch of the peer's latest message. */
@@ -87,7 +87,7 @@ export class PeerSyncState {
     this.#hasSpoken = true;
     if (epoch > this.#spokenEpoch) {
       this.catchUp.cancel();
-      [this.#spokenEpoch, this.canNarrow, this.isNew] = [epoch, undefined, true];
+      [this.#spokenEpoch, this.hasSentHeartbeat, this.isNew] = [epoch, false, true];
     } else if (!wasHeard) {
       // Other replicas relay the peer's changes, but not the peer's guesses about our instances.
       this.compare(nowMs);
@@ -109,9 +109,9 @@ export class PeerSyncState {
   }
 
   /** Handles a heartbeat, which follows all changes that it reports, unless they were lost. */
-  beat({ sentMs, capabilities }: Heartbeat, nowMs: number): void {
+  beat({ sentMs }: Heartbeat, nowMs: number): void {
     if (sentMs !== undefined) this.#echo = { epoch: this.received.epoch, aheadMs: sentMs - nowMs };
-    this.canNarrow = capabilities.includes("narrow-repair");
+    this.hasSentHeartbeat = true;
     if (this.received.lag > 0) this.want("changes", nowMs);
     if (this.isNew && !this.catchUp.isUnderWay) this.want("differences", nowMs);
     this.catchUp.wakeForNext();

@@ -89,8 +89,6 @@ export class Rebalancer {
     this.#efforts.clear();
     // Include unsettled replicas: during a rolling restart, a replica may have settled since its last heartbeat.
     const takers = members().filter(takesClients);
-    // Skip planning if a live replica reports no client counts, because the plan would send it no clients.
-    if (members().some(({ state, streams }) => state === "alive" && streams === undefined)) return;
     for (const kind of STREAM_KINDS) {
       turnover.setShutdownTargets(
         kind,
@@ -140,9 +138,9 @@ export class Rebalancer {
 const NO_PROGRESS =
   "clients that were sent to replicas with fewer did not arrive there, so the others stay: can they reach those replicas?";
 
-function takesClients({ state, flags, address, streams }: MemberView): boolean {
+function takesClients({ state, flags, address }: MemberView): boolean {
   const isServing = state === "alive" && !flags.isLeaving && !flags.isIsolated;
-  return isServing && address !== "" && streams !== undefined;
+  return isServing && address !== "";
 }
 
 function countsOf(members: readonly MemberView[], kind: StreamKind): PeerClientCount[] {

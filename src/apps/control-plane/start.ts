@@ -188,7 +188,6 @@ function joinCluster(
     renew: (leases) => renewals.renewOwn(leases),
     pending: (question) =>
       "resource" in question ? deliveries.answer(question) : drains.answer(question),
-    rebalance: (share, reason, moveTo) => void turnover.rebalance(share, reason, moveTo),
     sendAway: (isCutOff) => turnover.setCutOff(isCutOff || storeHealth.whyLacking !== undefined),
     streams: () => turnover.counts,
     balance: () => rebalancer.tick(),

@@ -65,7 +65,7 @@ test("an empty replica gets everything in the first step, and has nothing to sen
   });
 });
 
-test("an earlier release gets whole buckets, by checksums that include all tombstones", () => {
+test("a request without narrowing gets whole buckets, by checksums that include all tombstones", () => {
   const [there, here] = [aTable(...MANY), aTable(...MANY)];
   for (const one of [there, here]) one.remove(recordOf(one, "i1"), "evicted", 1_000);
   const ask = () =>

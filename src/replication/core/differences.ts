@@ -26,7 +26,7 @@ export interface Differences {
   readonly isDifferent: boolean;
 }
 
-/** Answers the first step of a comparison. Earlier releases take no second step, and get whole buckets. */
+/** Answers the first step of a comparison. A request without `narrowing` gets whole buckets. */
 export function differencesFrom(
   registry: Registry,
   { sums: theirs, narrowing }: DifferencesSelection,

@@ -50,7 +50,7 @@ export interface Heartbeat {
   readonly seq: number;
   /** The sender's wall clock, to compute clock offsets. */
   readonly wallMs: number;
-  /** The sender's monotonic clock, which others echo. Earlier releases send none. */
+  /** The sender's monotonic clock, which others echo. */
   readonly sentMs?: number | undefined;
   readonly received: readonly ReceivedPosition[];
   /** Where agents and clients reach the replica, `host:port`. */
@@ -59,7 +59,7 @@ export interface Heartbeat {
   /** The replica's capabilities, as defined in `shared/core/capabilities`. */
   readonly capabilities: readonly string[];
   readonly flags: MemberFlags;
-  /** The replica's client counts. Release 0.1 does not report them. */
+  /** The replica's client counts. */
   readonly streams?: StreamCounts | undefined;
 }
 
@@ -82,7 +82,7 @@ export type PullSelection =
 export interface DifferencesSelection {
   readonly kind: "differences";
   readonly sums: Int32Array;
-  /** Omitted with earlier releases, whose checksums include all tombstones, and which exchange whole buckets. */
+  /** Omitted after a long absence, which needs whole buckets with all their tombstones. */
   readonly narrowing?:
     | {
         /** The checksums include only the tombstones after this time. */

@@ -75,7 +75,7 @@ test("streams are asked to move only if another replica exists", () => {
     () => hasElsewhere,
   );
   advance(clock, STREAM_AGE_MS);
-  turnover.rebalance(1);
+  turnover.move("watch", ["other"]);
   advance(clock, REBALANCE_WINDOW_MS);
   expect(asked(streams)).toEqual([]);
   hasElsewhere = true;
@@ -83,24 +83,21 @@ test("streams are asked to move only if another replica exists", () => {
   expect(asked(streams)).toHaveLength(1);
 });
 
-test("a rebalance asks only the requested fraction of streams to move, within 10 s", () => {
+test("a rebalance asks only the requested number of streams to move, within 10 s", () => {
   const { clock, turnover, streams } = turning(1_000);
-  const chosen = turnover.rebalance(1 / 3);
-  expect(chosen).toBeGreaterThan(270);
-  expect(chosen).toBeLessThan(400);
-  advance(clock, REBALANCE_WINDOW_MS / 2);
-  const early = asked(streams).length;
-  expect(early).toBeGreaterThan(chosen / 3);
-  expect(early).toBeLessThan(chosen);
-  advance(clock, REBALANCE_WINDOW_MS / 2 + 1_000);
-  expect(asked(streams)).toHaveLength(chosen);
+  advance(clock, 5_000);
+  expect(turnover.move("watch", Array(300).fill("other")).asked).toBe(300);
+  advance(clock, REBALANCE_WINDOW_MS + 1_000);
+  expect(asked(streams)).toHaveLength(300);
 });
 
 test("a stream is asked to move only once", () => {
   const { clock, turnover } = turning(10);
-  expect(turnover.rebalance(1)).toBe(10);
+  const moves = Array(10).fill("other");
+  advance(clock, 5_000);
+  expect(turnover.move("watch", moves).asked).toBe(10);
   advance(clock, REBALANCE_WINDOW_MS);
-  expect(turnover.rebalance(1)).toBe(0);
+  expect(turnover.move("watch", moves).asked).toBe(0);
 });
 
 test("a stopped StreamTurnover asks no stream to move", () => {
@@ -138,7 +135,6 @@ test("a stream that is exempt from rebalancing is asked to move only during a pa
   const stream = Object.assign(new TestStream(clock), { isPinned: true });
   turnover.opened(stream, "watch");
   advance(clock, 2 * STREAM_AGE_MS);
-  turnover.rebalance(1);
   turnover.move("watch", ["other"]);
   advance(clock, 2 * REBALANCE_WINDOW_MS);
   expect(asked([stream])).toEqual([]);

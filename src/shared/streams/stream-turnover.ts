@@ -154,28 +154,6 @@ export class StreamTurnover {
   }
 
   /**
-   * Asks a random share of the Watch streams and Attach sessions to leave within 10 s.
-   *
-   * @param share 0..1; 1/n of all streams for a replica that joined as one of n
-   * @param reason for the agents' logs
-   * @param moveTo the id of the replica that they should try first; `""` for any
-   * @returns how many streams were chosen
-   */
-  rebalance(share: number, reason = REBALANCED, moveTo = ""): number {
-    const { clock, random } = this.#options;
-    let chosen = 0;
-    for (const stay of this.#stays.values()) {
-      if (stay.kind === "xds" || stay.isPinned || stay.isAsked || random() >= share) continue;
-      const dueAtMs = clock.nowMs() + random() * REBALANCE_WINDOW_MS;
-      stay.dueAtMs = Math.min(stay.dueAtMs, dueAtMs);
-      stay.reason = reason;
-      stay.moveTo = moveTo;
-      chosen++;
-    }
-    return chosen;
-  }
-
-  /**
    * Starts or ends partition mode, in which every client is asked to move. A client with a single address is asked too,
    * as that address may be a load balancer. All replicas may be partitioned, so a returning client is served, and may
    * stay longer each time.

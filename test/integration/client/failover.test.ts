@@ -179,7 +179,10 @@ test("rebalancing can move a client to a new replica that is not in the client's
   const second = await aControlPlaneServer({ replicaId: "joined" });
   peers.push({ replicaId: "cp", address: first.address });
   peers.push({ replicaId: "joined", address: second.address });
-  expect(plane.turnover.rebalance(1)).toBe(2);
+  // A stream that has just opened is not moved.
+  clock.advance(2_000);
+  for (const kind of ["watch", "attach"] as const)
+    expect(plane.turnover.move(kind, ["joined"]).asked).toBe(1);
   for (let ms = 0; ms <= REBALANCE_WINDOW_MS; ms += 1_000) clock.advance(1_000);
 
   expect((await connected)[0]).toEqual({ address: second.address, replicaId: "joined" });
