@@ -4,7 +4,6 @@ import { findNginx } from "../../support/third-party/nginx.ts";
 import { findPostgres } from "../../support/third-party/postgres.ts";
 import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { buildEarlierRelease } from "../upgrade/upgrade-release.ts";
 import {
   checkAccess,
   checkBackup,
@@ -23,17 +22,15 @@ import {
   checkStandIn,
 } from "./operator-scenarios.ts";
 import { issueCertificates, psql, startApi, startDatabases } from "./outside-servers.ts";
-import { checkDeletion, checkEarlierRelease, checkOutage } from "./restart-scenarios.ts";
+import { checkDeletion, checkOutage } from "./restart-scenarios.ts";
 import type { Trial } from "./scenario.ts";
 import { type Script, Site } from "./site.ts";
 
-/** The last release without `ExternalService`. */
-const EARLIER_RELEASE = "dedb1872";
 const MODES: readonly Mode[] = ["open", "strict"];
 
 /** Follows docs/tasks/external-services.md in an open and a strict mesh, each in a site of its own. */
 export function runExternalServices(
-  { only, upgrade }: RunScale,
+  { only }: RunScale,
   say: (line: string) => void,
 ): Promise<RunOutcome> {
   if (process.getuid?.() !== 0 || !findNginx() || !findPostgres())
@@ -45,11 +42,10 @@ export function runExternalServices(
   return Stage.run(say, async (stage) => {
     // PostgreSQL runs as its own user.
     chmodSync(stage.directory, 0o755);
-    const earlier = buildEarlierRelease(stage, EARLIER_RELEASE, upgrade?.checkout);
     const figures = { scenarios: 0, wrong: 0, plaintext_bytes: 0 };
     const problems: string[] = [];
     const runMode = async (mode: Mode): Promise<void> => {
-      const site = await Site.open(stage, mode, earlier.main);
+      const site = await Site.open(stage, mode);
       await issueCertificates(site);
       const [primary] = await Promise.all([
         startApi(site, "us"),
@@ -115,7 +111,6 @@ async function runScenarios(trial: Trial, primary: Script): Promise<void> {
     await checkAgentSettings(trial);
     await checkDeletion(trial);
   } else await checkReports(trial, callers);
-  await checkEarlierRelease(trial);
   await checkOutage(trial, callers);
   await checkBackup(trial, callers, primary);
   await Promise.all(Object.values(callers).map((caller) => caller.stop()));

@@ -36,15 +36,13 @@ export class Site {
     this.#directory = join(stage.directory, name);
   }
 
-  /** @param earlierMain the program that scripts run as `earlier-weir` */
-  static async open(stage: Stage, name: string, earlierMain: string): Promise<Site> {
+  static async open(stage: Stage, name: string): Promise<Site> {
     const site = new Site(stage, name);
     mkdirSync(site.#directory);
     for (const [file, text] of Object.entries(RESOLVER_FILES)) site.write(file, text);
     site.write("names.json", JSON.stringify(NAMES));
     site.write("plaintext.log", "");
     site.writeScript("weir", `exec node '${WEIR_BUNDLE_PATH}' "$@"`);
-    site.writeScript("earlier-weir", `exec node '${earlierMain}' "$@"`);
     const setup = [
       "ip link set lo up",
       ...Object.values(SERVERS).map(({ ip }) => `ip addr add ${ip}/32 dev lo`),

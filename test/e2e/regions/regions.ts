@@ -6,16 +6,13 @@ import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { HistoryRecorder } from "../nemesis/recorder.ts";
-import { buildEarlierRelease, type Release } from "../upgrade/upgrade-release.ts";
+import { buildEarlierRelease, LATEST_RELEASE, type Release } from "../upgrade/upgrade-release.ts";
 import { GUARANTEES, type Guarantee } from "./history.ts";
 import { RegionNetwork, ROUND_TRIP_MS } from "./network.ts";
 import { SMALL_SCHEDULE, type Step, scheduleOf, UPGRADE_SCHEDULE } from "./schedule.ts";
 import { World } from "./world.ts";
 
 const PRINTED_VIOLATIONS = 30;
-
-/** A release whose regions exchange neither Access rules nor changed addresses. */
-const EARLIER_RELEASE = "dedb1872";
 
 interface Plan {
   readonly name: string;
@@ -48,7 +45,7 @@ export function runRegionsUpgrade(
     random: seededRandom(seed),
     isSmall,
     isComplete: false,
-    releaseOfEu: (stage) => buildEarlierRelease(stage, EARLIER_RELEASE, upgrade?.checkout),
+    releaseOfEu: (stage) => buildEarlierRelease(stage, LATEST_RELEASE, upgrade?.checkout),
   };
   return run(plan, say);
 }

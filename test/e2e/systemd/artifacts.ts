@@ -18,9 +18,8 @@ import { promisify } from "node:util";
 import { sha256 } from "../../../scripts/release-archive.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import type { Stage } from "../harness/stage.ts";
-import { checkOutCommit } from "../upgrade/upgrade-release.ts";
+import { checkOutCommit, LATEST_RELEASE } from "../upgrade/upgrade-release.ts";
 
-const OLD_COMMIT = "05138394";
 const CACHE = repositoryFile("node_modules/.cache/weir-systemd");
 const INCLUDED = "systemd,systemd-sysv,dbus,sudo,curl,iproute2,procps,busybox,libatomic1,nftables";
 
@@ -38,9 +37,9 @@ export async function buildArtifacts(stage: Stage): Promise<ContainerArtifacts> 
   const image = await cached(stage, "bookworm-nftables", (target) =>
     run("debootstrap", ["--variant=minbase", `--include=${INCLUDED}`, "bookworm", target]),
   );
-  const oldPackages = await cached(stage, OLD_COMMIT, (target) => {
+  const oldPackages = await cached(stage, LATEST_RELEASE, (target) => {
     const checkout = mkdtempSync(join(stage.directory, "checkout-"));
-    checkOutCommit(OLD_COMMIT, checkout);
+    checkOutCommit(LATEST_RELEASE, checkout);
     return buildPackages(stage.directory, checkout, [`--out=${target}`]);
   });
   const newPackages = join(stage.directory, "packages");

@@ -100,9 +100,6 @@ async function install({ machines, operator, load }: Site): Promise<void> {
   await provision(operator, machines, "old");
   await operator.follow("first-replica", [a]);
   await operator.follow("join", [b, c]);
-  // Work around the old release's root-owned identity, missing directory and missing readiness notification.
-  await operator.run(a, 'sudo chown -R "$USER" .weir');
-  for (const machine of [b, c]) await operator.run(machine, "sudo mkdir /etc/weir/programs");
   await operator.verify(machines);
   await operator.change(a, "edge");
   await operator.run(a, "weir token create --service orders --uses 2");

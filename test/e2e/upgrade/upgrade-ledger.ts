@@ -64,11 +64,8 @@ export class UpgradeLedger {
 
   /** Drains the instance and waits for SAFE. Any later request to the instance is recorded as a lost drain. */
   async drain({ admin }: UpgradedReplica, instance: string): Promise<void> {
-    const ask = (): Promise<{ outcome: string }> =>
-      requestJsonOrThrow(admin, "/drain", "POST", { service: LOADED_SERVICE, instance });
-    // After a replica's restart, a drain waits 40 s for its Consul clients, but a replica of 0.1.0 responds after 30 s.
-    const first = await ask();
-    const answer = first.outcome === "deadline" ? await ask() : first;
+    const body = { service: LOADED_SERVICE, instance };
+    const answer = await requestJsonOrThrow<{ outcome: string }>(admin, "/drain", "POST", body);
     if (answer.outcome !== "safe")
       throw new Error(`the drain of ${instance}: ${JSON.stringify(answer)}`);
     this.#drained.add(instance);

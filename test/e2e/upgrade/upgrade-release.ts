@@ -14,6 +14,9 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { Stage } from "../harness/stage.ts";
 
+/** The commit of release 0.4.0, the oldest release that can run beside this build. */
+export const LATEST_RELEASE = "719327a3f";
+
 const ROOT = join(import.meta.dirname, "../../..");
 const PROGRAM = "dist/apps/cli/main.js";
 

@@ -2,4 +2,4 @@ import { test } from "vitest";
 import { expectLosslessUpgrade } from "./small-upgrade.ts";
 
 test("upgrading part of a secured cluster from the latest release and rolling it back fails no request and loses no state", (context) =>
-  expectLosslessUpgrade("latest", context));
+  expectLosslessUpgrade("secured", context));

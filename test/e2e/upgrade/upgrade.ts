@@ -3,32 +3,37 @@ import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scal
 import { Stage } from "../harness/stage.ts";
 import { runPlainUpgrade } from "./plain-upgrade.ts";
 import { runSecuredUpgrade } from "./secured-upgrade.ts";
-import { buildEarlierRelease, isInHistory, readRelease } from "./upgrade-release.ts";
+import {
+  buildEarlierRelease,
+  isInHistory,
+  LATEST_RELEASE,
+  readRelease,
+} from "./upgrade-release.ts";
 
-/** The upgrade scenarios, each with the commit of the release that it starts from. */
 const PARTS = [
-  { name: "plain", commit: "97a7109", run: runPlainUpgrade },
-  { name: "secured", commit: "696fd000", run: runSecuredUpgrade },
-  { name: "latest", commit: "719327a3f", run: runSecuredUpgrade },
+  { name: "plain", run: runPlainUpgrade },
+  { name: "secured", run: runSecuredUpgrade },
 ] as const;
 
-/** Upgrades from earlier releases to this build and back, under load. Sums the figures of all scenarios. */
+/** Upgrades from the latest release to this build and back, under load. Sums the figures of all parts. */
 export async function runUpgradeScenarios(
   scale: RunScale,
   say: (line: string) => void,
 ): Promise<RunOutcome> {
   const parts = PARTS.filter(({ name }) => name === (scale.only ?? name));
-  if (parts.length === 0) throw new Error("--only must be plain, secured or latest");
+  if (parts.length === 0) throw new Error("--only must be plain or secured");
   const figures: Record<string, number> = {};
   const shortfalls: string[] = [];
-  for (const [at, { name, commit, run }] of parts.entries()) {
-    const checkout = at === 0 ? scale.upgrade?.checkout : undefined;
-    const isOwn = scale.isSmall && checkout === undefined && !isInHistory(commit);
-    if (isOwn) say(`${name}: the git history lacks ${commit}, so this build replaces itself`);
+  const checkout = scale.upgrade?.checkout;
+  const isOwn = scale.isSmall && checkout === undefined && !isInHistory(LATEST_RELEASE);
+  if (isOwn) say(`the git history lacks ${LATEST_RELEASE}, so this build replaces itself`);
+  for (const { name, run } of parts) {
     const part = await Stage.run(say, (stage) =>
       run(
         stage,
-        isOwn ? readRelease(WEIR_BUNDLE_PATH) : buildEarlierRelease(stage, commit, checkout),
+        isOwn
+          ? readRelease(WEIR_BUNDLE_PATH)
+          : buildEarlierRelease(stage, LATEST_RELEASE, checkout),
         scale,
       ),
     );
