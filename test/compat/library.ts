@@ -1,5 +1,6 @@
 import { join } from "node:path";
-import ts from "typescript";
+import { isParameterDeclaration, isTypeOnlyExportDeclaration, type Node } from "typescript/ast";
+import * as ts from "typescript/sync";
 import { REPOSITORY_ROOT } from "./snapshot.ts";
 
 /** Whether programs pass a value to the library (`in`) or receive it from the library (`out`). */
@@ -14,20 +15,17 @@ const INTERNAL = /\(\)<0>\.(open|load|local|changed)$/;
  */
 export function describeLibraryApi(): string[] {
   const entry = join(REPOSITORY_ROOT, "src/apps/library/main.ts");
-  const { config } = ts.readConfigFile(join(REPOSITORY_ROOT, "tsconfig.json"), ts.sys.readFile);
-  const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, REPOSITORY_ROOT);
-  const program = ts.createProgram([entry], {
-    ...options,
-    typeRoots: [join(REPOSITORY_ROOT, "node_modules/@types")],
-  });
-  const checker = program.getTypeChecker();
+  using compiler = new ts.API({ cwd: REPOSITORY_ROOT });
+  const { options } = compiler.parseConfigFile(join(REPOSITORY_ROOT, "tsconfig.json"));
+  const program = compiler.createProgram([entry], options);
+  const { checker } = program.getProject();
   const source = program.getSourceFile(entry);
   const module = source && checker.getSymbolAtLocation(source);
   if (module === undefined) throw new Error(`${entry} is not a module`);
   const exports = checker.getExportsOfModule(module).map((exported) => {
     const symbol =
       exported.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
-    const isTypeOnly = exported.declarations?.some(ts.isTypeOnlyExportDeclaration) === true;
+    const isTypeOnly = declarationsOf(exported).some(isTypeOnlyExportDeclaration);
     const isValue = !isTypeOnly && (symbol.flags & ts.SymbolFlags.Value) !== 0;
     const type =
       symbol.flags & ts.SymbolFlags.Type ? checker.getDeclaredTypeOfSymbol(symbol) : undefined;
@@ -46,25 +44,29 @@ export function describeLibraryApi(): string[] {
   return walker.lines;
 }
 
+function declarationsOf(symbol: ts.Symbol): Node[] {
+  return symbol.declarations.flatMap((handle) => handle.resolve() ?? []);
+}
+
 function isOwn(symbol: ts.Symbol | undefined): boolean {
-  const file = symbol?.declarations?.[0]?.getSourceFile().fileName;
+  const file = symbol?.declarations[0]?.resolve()?.getSourceFile().fileName;
   return file?.startsWith(join(REPOSITORY_ROOT, "src")) === true;
 }
 
 class TypeWalker {
   readonly lines: string[] = [];
-  readonly #checker: ts.TypeChecker;
+  readonly #checker: ts.Checker;
   /** The types on the path from the export to the current type. Prevents infinite recursion. */
   readonly #open = new Set<ts.Type>();
 
-  constructor(checker: ts.TypeChecker) {
+  constructor(checker: ts.Checker) {
     this.#checker = checker;
   }
 
   walk(type: ts.Type, path: string, direction: Direction): void {
     if (INTERNAL.test(path)) return;
     this.lines.push(path);
-    const members = type.isUnion() ? type.types : [type];
+    const members = type.isUnionType() ? type.getTypes() : [type];
     const isOptional = members.some(
       ({ flags }) => flags & (ts.TypeFlags.Undefined | ts.TypeFlags.Null),
     );
@@ -83,8 +85,8 @@ class TypeWalker {
   #member(type: ts.Type, path: string, direction: Direction): void {
     const checker = this.#checker;
     // Record a branded string as a plain string.
-    const primitive = type.isIntersection()
-      ? type.types.find(({ flags }) => !(flags & ts.TypeFlags.Object))
+    const primitive = type.isIntersectionType()
+      ? type.getTypes().find(({ flags }) => !(flags & ts.TypeFlags.Object))
       : type;
     if (primitive !== undefined && !(primitive.flags & ts.TypeFlags.Object)) {
       this.lines.push(`${path}: ${checker.typeToString(primitive)}`);
@@ -94,16 +96,17 @@ class TypeWalker {
     const isFunction = type.getCallSignatures().length > 0;
     const isNamed = symbol !== undefined && !symbol.name.startsWith("__") && !isFunction;
     // Skip class inputs, because programs only pass back instances that the library created.
-    if (direction === "in" && type.isClass()) return;
+    if (direction === "in" && type.isObjectType() && type.objectFlags & ts.ObjectFlags.Class)
+      return;
     if (checker.isTupleType(type) || (isNamed && !isOwn(symbol))) {
       this.#foreign(type, path, direction);
       return;
     }
     this.#signatures(type, path, direction);
     this.#properties(type, path, direction);
-    for (const { type: value } of checker.getIndexInfosOfType(type))
-      this.walk(value, `${path}[key]`, direction);
-    const target = (type as ts.TypeReference).target ?? type;
+    for (const { valueType } of checker.getIndexInfosOfType(type))
+      this.walk(valueType, `${path}[key]`, direction);
+    const target = type.isTypeReference() ? type.getTarget() : type;
     for (const base of target.isClassOrInterface() ? checker.getBaseTypes(target) : []) {
       if (!isOwn(base.getSymbol())) this.#foreign(base, `${path} extends`, direction);
     }
@@ -113,11 +116,12 @@ class TypeWalker {
   #foreign(type: ts.Type, path: string, direction: Direction): void {
     const name = type.getSymbol()?.name.replace("ReadonlyArray", "Array") ?? "tuple";
     this.lines.push(`${path}: ${name}`);
-    const reference = type as ts.TypeReference;
-    if (!(reference.objectFlags & ts.ObjectFlags.Reference)) return;
-    const all = this.#checker
-      .getTypeArguments(reference)
-      .slice(0, reference.target.typeParameters?.length ?? 0);
+    if (!type.isTypeReference()) return;
+    // The compiler may append the type of `this` to the arguments.
+    const count = type.isTupleType()
+      ? type.getTarget().elementFlags.length
+      : type.getTarget().getTypeParameters().length;
+    const all = this.#checker.getTypeArguments(type).slice(0, count);
     for (const [i, argument] of all.entries()) this.walk(argument, `${path}<${i}>`, direction);
   }
 
@@ -125,8 +129,12 @@ class TypeWalker {
     const opposite = direction === "in" ? "out" : "in";
     for (const signature of [...type.getCallSignatures(), ...type.getConstructSignatures()]) {
       const parameters = signature.getParameters();
-      const isNeeded = ({ valueDeclaration: at }: ts.Symbol) =>
-        at !== undefined && ts.isParameter(at) && !this.#checker.isOptionalParameter(at);
+      const isNeeded = ({ valueDeclaration }: ts.Symbol) => {
+        const at = valueDeclaration?.resolve();
+        return (
+          at !== undefined && isParameterDeclaration(at) && !this.#checker.isOptionalParameter(at)
+        );
+      };
       if (direction === "out")
         this.lines.push(`${path}: needs ${parameters.filter(isNeeded).length} arguments`);
       for (const [i, parameter] of parameters.entries()) {

@@ -26,7 +26,8 @@ const VALID_TREE: Record<string, string> = {
   "src/apps/control-plane/admin/pages.ts": EMPTY,
   "src/apps/control-plane/taps/tap.ts": EMPTY,
   "src/apps/cli/verb.ts": 'export const verb = (): unknown => import("../agent/main.ts");\n',
-  "src/dashboard/view.ts": EMPTY,
+  "src/dashboard/view.ts":
+    'import type { value } from "../proxy/path.ts";\nexport type Value = typeof value;\n',
 };
 
 let directory: string;
@@ -82,4 +83,13 @@ test.each([
     [`src/${file}`]: `import * as bad from "${imports}";\nexport const used = bad;\n`,
   });
   expect(await brokenRules()).toContain(rule);
+});
+
+// JavaScript parsers do not see these imports, so the test fails if dependency-cruiser cannot use the compiler.
+test.each([
+  'import type { value } from "../proxy/path.ts";\nexport type Value = typeof value;\n',
+  'export type Value = typeof import("../proxy/path.ts");\n',
+])("the import rules apply to the type import %j", async (text) => {
+  await plant({ "src/registry/bad.ts": text });
+  expect(await brokenRules()).toContain("subject-order");
 });

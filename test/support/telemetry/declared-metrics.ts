@@ -1,6 +1,7 @@
 /** Parses metric declarations from the source code, because a running mesh exposes some metrics only in rare states. */
 import { globSync, readFileSync } from "node:fs";
-import ts from "typescript";
+import * as ts from "typescript/ast";
+import { API } from "typescript/sync";
 import { repositoryFile } from "../docs/text-fences.ts";
 
 export interface DeclaredMetric {
@@ -16,7 +17,7 @@ const read = (path: string) => readFileSync(repositoryFile(path), "utf8");
 
 function below(node: ts.Node): ts.Node[] {
   const all = [node];
-  ts.forEachChild(node, (child) => void all.push(...below(child)));
+  node.forEachChild((child) => void all.push(...below(child)));
   return all;
 }
 
@@ -25,7 +26,7 @@ function declarationOf(use: ts.Identifier): ts.Node | undefined {
   for (let scope = use.parent; scope !== undefined; scope = scope.parent) {
     if (!ts.isBlock(scope) && !ts.isSourceFile(scope)) continue;
     const found = scope.statements
-      .flatMap((one): readonly ts.NamedDeclaration[] => {
+      .flatMap((one): readonly (ts.VariableDeclaration | ts.FunctionDeclaration)[] => {
         if (ts.isVariableStatement(one)) return one.declarationList.declarations;
         return ts.isFunctionDeclaration(one) ? [one] : [];
       })
@@ -54,11 +55,15 @@ function reachedFrom(start: readonly ts.Node[]): Set<ts.Node> {
   return nodes;
 }
 
+function nameOf(node: ts.Node): string | undefined {
+  return (node as { readonly name?: ts.Node }).name?.getText();
+}
+
 function labelsIn(start: readonly ts.Node[]): string[] {
   const names = [...reachedFrom(start)]
     .filter(ts.isObjectLiteralExpression)
-    .filter(({ parent }) => (parent as ts.NamedDeclaration).name?.getText() === "labels")
-    .flatMap(({ properties }) => properties.flatMap(({ name }) => name?.getText() ?? []));
+    .filter(({ parent }) => nameOf(parent) === "labels")
+    .flatMap(({ properties }) => properties.flatMap((property) => nameOf(property) ?? []));
   return [...new Set(names)].sort();
 }
 
@@ -86,13 +91,14 @@ const SHARED: Readonly<Record<string, string>> = {
   writeConnectionMetrics: "src/telemetry/core/connection-metrics.ts",
 };
 
-function metricsIn(path: string, prefix = ""): DeclaredMetric[] {
+function metricsIn(compiler: API, path: string, prefix = ""): DeclaredMetric[] {
   const text = read(path);
   if (!text.includes("MetricsBuilder")) return [];
   const shared = [...text.matchAll(/(\w+)\(\s*text,\s*"(\w+)"/g)].flatMap(([, name = "", given]) =>
-    SHARED[name] ? metricsIn(SHARED[name], given) : [],
+    SHARED[name] ? metricsIn(compiler, SHARED[name], given) : [],
   );
-  const nodes = below(ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true));
+  using parsed = compiler.createSourceFile(path, text);
+  const nodes = below(parsed.sourceFile);
   return [...shared, ...nodes.flatMap((node) => metricsAt(node, prefix))];
 }
 
@@ -102,5 +108,8 @@ export function declaredMetrics(folder: string): DeclaredMetric[] {
     cwd: repositoryFile("."),
     exclude: ["**/*.test.ts"],
   });
-  return own.flatMap((path) => metricsIn(path)).sort((a, b) => (a.name < b.name ? -1 : 1));
+  using compiler = new API();
+  return own
+    .flatMap((path) => metricsIn(compiler, path))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
