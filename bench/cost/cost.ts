@@ -1,4 +1,4 @@
-/** Counts the work per request of this build, an earlier release and the floor; see README.md. */
+/** Counts the work per request of this build and the floor; see README.md. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -22,9 +22,6 @@ import {
 } from "./meters.ts";
 import { agentPath, gatewayPath, type RequestPath } from "./paths.ts";
 
-/** Release 0.2.0. */
-const RELEASE = "05138394";
-
 /** Single requests also warm up the code that runs once per turn of the event loop. */
 const WARM_UP = { single: 10_000, concurrent: 30_000 };
 
@@ -46,7 +43,7 @@ interface Sample {
 interface CostOptions {
   readonly rounds: number;
   readonly only: string;
-  /** A commit that replaces the release. */
+  /** Another commit to measure. */
   readonly beside: string | undefined;
   readonly say: (line: string) => void;
 }
@@ -75,12 +72,12 @@ export async function cost(options: CostOptions): Promise<BenchResult> {
 }
 
 async function compare(stage: Stage): Promise<BenchResult> {
-  const { directory, path, say, beside = RELEASE } = stage;
+  const { directory, path, say, beside } = stage;
   const program = ensureProgramBundle();
-  const release = buildEarlierRelease({ directory, note: say }, beside, undefined).main;
+  const former = beside && buildEarlierRelease({ directory, note: say }, beside, undefined).main;
   const own = await measure(stage, "weir", (launch) => path.weir(program, launch));
   const baselines = {
-    release: await measure(stage, "release", (launch) => path.weir(release, launch)),
+    ...(former && { former: await measure(stage, "former", (launch) => path.weir(former, launch)) }),
     floor: await measure(stage, "floor", path.floor),
   };
   const [figures, peers]: [Figures, Figures] = [{ ...own }, {}];

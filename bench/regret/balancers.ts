@@ -1,5 +1,6 @@
 /** Starts each balancer in front of all services, with a health check and its own means of noticing failed requests. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { ensureProgramBundle } from "../../test/support/programs/built-program.ts";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../test/support/harness/free-port.ts";
 import { sendRequestTo } from "../../test/support/proxy/http-client.ts";
@@ -14,15 +15,13 @@ export interface Balancer {
   stop(): Promise<void>;
 }
 
-/** Runs a control plane and an agent of one build with default settings. @param program the entry script of its CLI */
+/** Runs a control plane and an agent with default settings. */
 export async function startWeir(
-  program: string,
   directory: string,
   services: readonly ServedScenario[],
 ): Promise<Balancer> {
   const [grpc, serverAdmin, port, agentAdmin] = await freePorts(4);
-  const weir = [process.execPath, program];
-  mkdirSync(directory);
+  const weir = [process.execPath, ensureProgramBundle()];
   const server = await startProgram(
     "the control plane",
     [...weir, "server", "--listen", at(grpc), "--admin", at(serverAdmin)].concat(

@@ -4,8 +4,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
-import { buildEarlierRelease } from "../../test/e2e/upgrade/upgrade-release.ts";
-import { ensureProgramBundle } from "../../test/support/programs/built-program.ts";
 import type { BenchResult } from "../result.ts";
 import { type Balancer, startEnvoy, startHaproxy, startWeir } from "./balancers.ts";
 import { countLost } from "./clients.ts";
@@ -13,7 +11,7 @@ import { drawScenarios, FAULTS, type Scenario } from "./scenarios.ts";
 import { lostByStaying, scoreOf } from "./score.ts";
 import { type ServedScenario, startServers } from "./servers.ts";
 
-const PEERS = ["haproxy", "envoy", "dedb1872", "95668e0f"];
+const PEERS = ["haproxy", "envoy"];
 
 /** Requests that the benchmark itself delays for longer might time out, and count against a balancer. */
 const MAX_STALL_MS = 1_000;
@@ -66,19 +64,8 @@ async function measure(
   const start = (name: string): Promise<Balancer> => {
     if (name === "haproxy") return startHaproxy(services);
     if (name === "envoy") return startEnvoy(services);
-    return startWeir(programs.get(name) ?? "", join(directory, name), services);
+    return startWeir(directory, services);
   };
-  // A build blocks this process, whose servers would then fail the health checks of the balancers that already run.
-  const programs = new Map(
-    names
-      .filter((name) => name !== "haproxy" && name !== "envoy")
-      .map((name) => [
-        name,
-        name === "weir"
-          ? ensureProgramBundle()
-          : buildEarlierRelease({ directory, note: say }, name, undefined).main,
-      ]),
-  );
   const balancers: Balancer[] = [];
   const load = ({ ports }: Balancer): Promise<number[]> =>
     Promise.all(services.map((one: ServedScenario, index) => countLost(one, ports[index] ?? 0)));

@@ -13,7 +13,7 @@ import { withProxies } from "../proxy/rounds.ts";
 import { meanRatio, shareOneCore, sideBySide } from "../proxy/side-by-side.ts";
 import { weirSidecar, weirUnheard } from "../proxy/weir.ts";
 import type { BenchResult } from "../result.ts";
-import { pathGrowth, throughputRatios } from "./outcomes.ts";
+import { pathGrowth } from "./path-growth.ts";
 import { trafficOf } from "./traffic.ts";
 
 const AGENTS = 1_000;
@@ -36,22 +36,13 @@ export async function telemetry(options: TelemetryOptions): Promise<BenchResult>
   if (options.only === "proxy") return { figures: await proxyRatios(options), peers: {} };
   if (options.only !== "") throw new Error("--only accepts proxy");
   const figures = {
-    ...(await outcomeFigures(options)),
+    ...(await pathGrowth()),
     memory_mb_200_services: round(memoryMb()),
     page_kb: round((await pageBytes()) / 1_000),
     control_plane_cpu_percent_1000_agents: round(await controlPlanePercent(options)),
     ...(await proxyRatios(options)),
   };
   return { figures, peers: {} };
-}
-
-async function outcomeFigures(options: TelemetryOptions): Promise<Record<string, number>> {
-  const { addresses, stop } = await startBackends();
-  try {
-    return { ...(await throughputRatios(addresses, options)), ...(await pathGrowth(addresses)) };
-  } finally {
-    await stop();
-  }
 }
 
 /**
