@@ -1,44 +1,34 @@
 /** Programs that run inside the containers of docker-compose.yml, each with `node -e`. */
+import { readFileSync } from "node:fs";
 
 /**
  * Sends GETs for all services in turn through this container's agent, until standard input ends. Its four workers
  * pause between requests, so that the load itself causes no failures.
  */
 export const LOAD_SCRIPT = `
-  const { Agent, get } = require("node:http");
+  ${readFileSync(new URL("../support/load/load-loop.ts", import.meta.url), "utf8")}
+  import { Agent, get } from "node:http";
+  import { text } from "node:stream/consumers";
   const services = process.argv.slice(1);
   const agent = new Agent({ keepAlive: true, maxSockets: 4 });
-  const seen = { requests: 0, failed: 0, firstFailure: "", slowestMs: 0 };
-  const one = (service) => new Promise((resolve) => {
-    const startedAtMs = performance.now();
-    const end = (why) => {
-      if (why !== "") { seen.failed++; seen.firstFailure ||= service + ": " + why; }
-      seen.slowestMs = Math.max(seen.slowestMs, Math.round(performance.now() - startedAtMs));
-      resolve();
-    };
-    seen.requests++;
+  let slowestMs = 0;
+  const ask = (service) => new Promise((resolve, reject) => {
     const options = { host: "127.0.0.1", port: 15001, agent, headers: { host: service + ".weir" } };
-    const call = get(options, (answer) => {
-      let body = "";
-      answer.on("data", (part) => { body += part; });
-      answer.on("end", () => end(answer.statusCode === 200 ? "" : answer.statusCode + " " + body.trim()));
-      answer.on("error", (error) => end(error.message));
-    });
-    call.on("error", (error) => end(error.message));
-  });
-  let isOver = false;
-  process.stdin.on("data", () => undefined).on("end", () => { isOver = true; });
-  const worker = async (at) => {
-    for (let n = at; !isOver; n++) {
-      await one(services[n % services.length]);
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
-  };
-  one(services[0]).then(() => console.log("running"));
-  Promise.all([worker(0), worker(1), worker(2), worker(3)]).then(() => {
-    console.log(JSON.stringify(seen));
-    process.exit();
-  });`;
+    get(options, (answer) => text(answer).then(
+      (body) => answer.statusCode === 200 ? resolve() : reject(answer.statusCode + " " + body.trim()),
+      reject,
+    )).on("error", reject);
+  }).catch((why) => Promise.reject(service + ": " + why));
+  const load = new LoadLoop({ pauseMs: 20, lanes: 4 }, (turn, startedAtMs) =>
+    ask(services[turn % services.length]).finally(() => {
+      slowestMs = Math.max(slowestMs, Math.round(performance.now() - startedAtMs));
+      if (turn === 0) console.log("running");
+    }));
+  await text(process.stdin);
+  await load.stop();
+  const { sentCount: requests, failures } = load;
+  console.log(JSON.stringify({ requests, failed: failures.length, firstFailure: failures[0] ?? "", slowestMs }));
+  process.exit();`;
 
 /** Sends one GET through this container's agent. */
 export const REQUEST_SCRIPT = `

@@ -1,4 +1,5 @@
 /** Injects faults into the docker-compose.yml stack one at a time, and checks the mesh during and after each. */
+import { setTimeout as delay } from "node:timers/promises";
 import {
   AGENT_CONTAINERS,
   COMPOSE_SERVICES,
@@ -91,8 +92,6 @@ export const CONTAINER_FAULTS = [
   },
 ];
 
-const pauseFor = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
-
 /** Runs all faults under load. @param report receives the result of each check. */
 export async function testFaultRecovery(project, report) {
   const figures = { requests: 0, failed: 0, slowest_ms: 0, converge_ms_max: 0 };
@@ -100,7 +99,7 @@ export async function testFaultRecovery(project, report) {
     const { what, victim, hurt, heal, ms, through = AGENT_CONTAINERS } = fault;
     const loads = await Promise.all(through.map((agent) => project.load(agent)));
     await hurt(project, victim);
-    await pauseFor(ms);
+    await delay(ms);
     await heal(project, victim);
     const healedAtMs = performance.now();
     const after = await waitForConvergence(project);
@@ -145,7 +144,7 @@ export async function waitForConvergence(project) {
     const isLast = performance.now() > endAtMs;
     const difference = await differenceNow(project).catch((error) => error.message);
     if (difference === "" || isLast) return difference;
-    await pauseFor(200);
+    await delay(200);
   }
 }
 
@@ -225,7 +224,7 @@ export async function testPolicyChanges(project, report) {
   );
   const loads = await Promise.all(AGENT_CONTAINERS.map((agent) => project.load(agent)));
   await project.kill("nats-2");
-  await pauseFor(KILLED_MS);
+  await delay(KILLED_MS);
   const refused = await apply("server-2", "random").then(
     () => "it was accepted",
     (error) =>
@@ -244,7 +243,7 @@ export async function testPolicyChanges(project, report) {
     "peak_ewma",
   );
   await project.kill("nats-3");
-  await pauseFor(KILLED_MS);
+  await delay(KILLED_MS);
   await project.start(...NATS_CONTAINERS);
   const after = await waitForConvergence(project);
   const total = sumOf(await Promise.all(loads.map((load) => load.stop())));
@@ -271,7 +270,7 @@ async function retryUntilTimeout(act) {
       return await act();
     } catch (error) {
       if (performance.now() > endAtMs) throw error;
-      await pauseFor(500);
+      await delay(500);
     }
   }
 }
@@ -292,7 +291,7 @@ async function isInEffect(project, ...allowed) {
   };
   while (performance.now() < endAtMs) {
     if (await holds().catch(() => false)) return true;
-    await pauseFor(200);
+    await delay(200);
   }
   return false;
 }
