@@ -1,23 +1,19 @@
 /** Starts and ends the processes of a bench. */
 
-import { type ChildProcess, fork, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { freePort } from "../test/support/harness/free-port.ts";
+import { type ServerSettings, serverArguments } from "../test/e2e/harness/server.ts";
+import { Fixture } from "../test/support/harness/fixture.ts";
+import { freeAddress } from "../test/support/harness/free-port.ts";
 import { waitUntil } from "../test/support/harness/wait-until.ts";
 import { ensureProgramBundle } from "../test/support/programs/built-program.ts";
 
 /** Java, and Node under valgrind, start slowly on a busy machine. */
 const START_TIMEOUT_MS = 180_000;
-
-/** Running processes, which are killed when the bench ends. */
-const running = new Set<ChildProcess>();
-process.on("exit", () => {
-  for (const child of running) child.kill("SIGKILL");
-});
 
 export interface Server {
   readonly address: string;
@@ -30,56 +26,63 @@ export interface Server {
 /** Both servers collect garbage on a signal, and have Node's default heap size. */
 export const NODE_FLAGS = ["--expose-gc", "--import", pathOf("gc-on-signal.ts")];
 
-export async function startRawServer(): Promise<Server> {
-  const address = `127.0.0.1:${await freePort()}`;
-  return start("the raw server", [pathOf("watch/raw-server.ts"), address], address, () =>
-    accepts(address),
-  );
+const NODE = [process.execPath, ...NODE_FLAGS];
+
+export const SOURCE_MAIN = pathOf("../src/apps/cli/main.ts");
+
+export function startRawServer(): Promise<Server> {
+  return startScript("watch/raw-server.ts");
+}
+
+export function startEchoServer(): Promise<Server> {
+  return startScript("register/echo-server.ts");
+}
+
+async function startScript(file: string): Promise<Server> {
+  const address = await freeAddress();
+  return startProgram(file, [...NODE, pathOf(file), address], address);
 }
 
 /** One replica that is settled at once, which would otherwise take 30 seconds. @param flags more of `weir server` */
 export async function startWeirServer(flags: readonly string[] = []): Promise<Server> {
-  const address = `127.0.0.1:${await freePort()}`;
-  const admin = `127.0.0.1:${await freePort()}`;
-  const state = mkdtempSync(join(tmpdir(), "weir-bench-state-"));
-  const args = [ensureProgramBundle(), "server", "--listen", address, "--admin", admin];
-  args.push("--state-dir", state, "--settle-after", "0s", ...flags);
-  const server = await start(
-    "the weir server",
-    args,
-    address,
-    async () => (await fetch(`http://${admin}/readyz`)).ok,
-  );
+  const stateDir = mkdtempSync(join(tmpdir(), "weir-bench-state-"));
+  const server = await startReplica([...NODE, ensureProgramBundle()], {
+    stateDir,
+    settleAfter: "0s",
+    flags,
+  });
   const stop = async (): Promise<void> => {
     await server.stop();
-    rmSync(state, { recursive: true, force: true });
+    rmSync(stateDir, { recursive: true, force: true });
   };
   return { ...server, stop };
 }
 
 /** One replica with default settings that keeps no state. */
-export async function startBareWeirServer(): Promise<Server> {
-  const address = `127.0.0.1:${await freePort()}`;
-  const admin = `127.0.0.1:${await freePort()}`;
-  const args = [pathOf("../src/apps/cli/main.ts"), "server", "--listen", address, "--admin", admin];
-  args.push("--state-dir", "none");
-  return start("weir", args, address, async () => (await fetch(`http://${admin}/healthz`)).ok);
+export function startBareWeirServer(): Promise<Server> {
+  return startReplica([...NODE, SOURCE_MAIN], {}, "healthz");
 }
 
-export async function startEchoServer(): Promise<Server> {
-  const address = `127.0.0.1:${await freePort()}`;
-  return start("echo", [pathOf("register/echo-server.ts"), address], address, () =>
-    accepts(address),
-  );
+export interface Replica extends Server {
+  /** `HOST:PORT` of its HTTP port. */
+  readonly admin: string;
 }
 
-async function start(
-  name: string,
-  args: readonly string[],
-  address: string,
-  isUp: () => Promise<boolean>,
-): Promise<Server> {
-  return startProgram(name, [process.execPath, ...NODE_FLAGS, ...args], address, isUp);
+/**
+ * Starts `weir server` without the IPC channel and the compile cache that a `Stage` adds, which would be measured too.
+ * @param weir the command up to its arguments
+ * @param settings default to free ports and no state directory
+ * @param page the admin page that must succeed before this function resolves
+ */
+export async function startReplica(
+  weir: readonly string[],
+  settings: Partial<ServerSettings>,
+  page: "readyz" | "healthz" = "readyz",
+): Promise<Replica> {
+  const { address = await freeAddress(), adminAddress: admin = await freeAddress() } = settings;
+  const args = serverArguments({ stateDir: "none", ...settings, address, adminAddress: admin });
+  const isUp = async (): Promise<boolean> => (await fetch(`http://${admin}/${page}`)).ok;
+  return { ...(await startProgram("the replica", [...weir, ...args], address, isUp)), admin };
 }
 
 /** Starts any server and resolves once it is up. @param isUp by default, whether `address` accepts connections. */
@@ -89,16 +92,14 @@ export async function startProgram(
   address: string,
   isUp: () => Promise<boolean> = () => accepts(address),
 ): Promise<Server> {
-  const child = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"] });
-  running.add(child);
+  const child = Fixture.current.spawn(program, args, { stdio: ["ignore", "pipe", "pipe"] });
   let output = "";
   const keep = (text: Buffer): void => {
     output = (output + text.toString()).slice(-64_000);
   };
-  child.stdout.on("data", keep);
-  child.stderr.on("data", keep);
+  child.stdout?.on("data", keep);
+  child.stderr?.on("data", keep);
   child.once("error", (error) => keep(Buffer.from(error.message)));
-  child.once("exit", () => running.delete(child));
   const hasFailed = (): boolean => Boolean(child.exitCode ?? child.signalCode);
   try {
     await waitUntil(`${name} is up`, () => hasFailed() || isUp(), { timeoutMs: START_TIMEOUT_MS });
@@ -123,10 +124,9 @@ export function accepts(address: string): Promise<boolean> {
 
 /** Starts a program of the bench that is controlled by messages. */
 export function startChild(file: string): ChildProcess {
-  const child = fork(pathOf(file), { stdio: ["ignore", "inherit", "inherit", "ipc"] });
-  running.add(child);
-  child.once("exit", () => running.delete(child));
-  return child;
+  return Fixture.current.spawn(process.execPath, [...process.execArgv, pathOf(file)], {
+    stdio: ["ignore", "inherit", "inherit", "ipc"],
+  });
 }
 
 export function end(child: ChildProcess): Promise<void> {

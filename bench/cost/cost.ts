@@ -77,7 +77,9 @@ async function compare(stage: Stage): Promise<BenchResult> {
   const former = beside && buildEarlierRelease({ directory, note: say }, beside, undefined).main;
   const own = await measure(stage, "weir", (launch) => path.weir(program, launch));
   const baselines = {
-    ...(former && { former: await measure(stage, "former", (launch) => path.weir(former, launch)) }),
+    ...(former && {
+      former: await measure(stage, "former", (launch) => path.weir(former, launch)),
+    }),
     floor: await measure(stage, "floor", path.floor),
   };
   const [figures, peers]: [Figures, Figures] = [{ ...own }, {}];

@@ -1,8 +1,8 @@
 /** Three replicas with state directories, each of which reaches NATS through a link that can be delayed or cut. */
 import { readFileSync } from "node:fs";
 import { waitUntil } from "../../test/support/harness/wait-until.ts";
-import { type Cluster, type Replica, startCluster } from "../cluster.ts";
-import type { Server } from "../processes.ts";
+import { type Cluster, startCluster } from "../cluster.ts";
+import type { Replica, Server } from "../processes.ts";
 import { NatsLink } from "./nats-link.ts";
 
 /** Short enough that the cluster forgets removals during the benchmark, and longer than twice its outages. */
@@ -54,8 +54,7 @@ export class GossipCluster {
 
   /** The bytes that have been published to NATS. */
   async busBytes(): Promise<number> {
-    const response = await fetch(`http://${this.cluster.natsMonitor}/varz`);
-    return ((await response.json()) as { in_bytes: number }).in_bytes;
+    return (await this.cluster.nats.monitor<{ in_bytes: number }>("/varz")).in_bytes;
   }
 
   /** The bytes that the replicas have caused to be written to the disk, in whole pages. */

@@ -1,9 +1,9 @@
 /** The cost of a cluster while nothing changes, without instances and with very many. */
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../test/support/harness/wait-until.ts";
-import { type Cluster, type Replica, startCluster } from "../cluster.ts";
+import { type Cluster, startCluster } from "../cluster.ts";
 import { round } from "../median.ts";
-import { cpuMs } from "../processes.ts";
+import { cpuMs, type Replica } from "../processes.ts";
 import { Remote } from "../remote.ts";
 import type { FleetCommand } from "./fleet.ts";
 
@@ -89,9 +89,8 @@ export async function watchIdle(cluster: Cluster, windowMs: number): Promise<Idl
   };
 }
 
-export async function countersOf({ natsMonitor, replicas }: Cluster) {
-  const response = await fetch(`http://${natsMonitor}/varz`);
-  const { in_msgs, out_msgs, in_bytes, mem } = (await response.json()) as Record<string, number>;
+export async function countersOf({ nats, replicas }: Cluster) {
+  const { in_msgs, out_msgs, in_bytes, mem } = await nats.monitor<Record<string, number>>("/varz");
   return {
     atMs: performance.now(),
     published: in_msgs ?? 0,

@@ -1,10 +1,11 @@
 /** Starts each balancer in front of all services, with a health check and its own means of noticing failed requests. */
-import { ensureProgramBundle } from "../../test/support/programs/built-program.ts";
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../test/support/harness/free-port.ts";
+import { ensureProgramBundle } from "../../test/support/programs/built-program.ts";
 import { sendRequestTo } from "../../test/support/proxy/http-client.ts";
-import { startProgram } from "../processes.ts";
+import { startProgram, startReplica } from "../processes.ts";
 import { balancer, startBalancers } from "../proxy/envoy.ts";
 import { startConfiguredHaproxy } from "../proxy/haproxy.ts";
 import type { ServedScenario } from "./servers.ts";
@@ -20,16 +21,12 @@ export async function startWeir(
   directory: string,
   services: readonly ServedScenario[],
 ): Promise<Balancer> {
-  const [grpc, serverAdmin, port, agentAdmin] = await freePorts(4);
+  const [port, agentAdmin] = await freePorts(2);
   const weir = [process.execPath, ensureProgramBundle()];
-  const server = await startProgram(
-    "the control plane",
-    [...weir, "server", "--listen", at(grpc), "--admin", at(serverAdmin)].concat(
-      ["--state-dir", join(directory, "server")],
-      ["--settle-after", "0s"],
-    ),
-    at(grpc),
-  );
+  const server = await startReplica(weir, {
+    stateDir: join(directory, "server"),
+    settleAfter: "0s",
+  });
   const instances = services.flatMap(({ name, primaryPort, backupPort }) =>
     [primaryPort, backupPort].map((one, priority) => ({
       service: name,
@@ -40,7 +37,7 @@ export async function startWeir(
     })),
   );
   const config = join(directory, "agent.yaml");
-  const addresses = { controlPlane: [at(grpc)], listen: at(port), admin: at(agentAdmin) };
+  const addresses = { controlPlane: [server.address], listen: at(port), admin: at(agentAdmin) };
   const stateDir = join(directory, "agent");
   writeFileSync(config, JSON.stringify({ ...addresses, stateDir, instances }));
   const serves = async ({ name }: ServedScenario): Promise<boolean> =>

@@ -1,11 +1,12 @@
 /** A server with all of its ports open, and the fleet that is registered there. */
+
 import { once } from "node:events";
 import { credentials } from "@grpc/grpc-js";
 import { type AttachResponse, RegistryServiceClient } from "../../src/gen/weir/v1/registry.ts";
 import type { Instance } from "../../src/gen/weir/v1/types.ts";
-import { freePort } from "../../test/support/harness/free-port.ts";
+import { freeAddress } from "../../test/support/harness/free-port.ts";
 import { waitUntil } from "../../test/support/harness/wait-until.ts";
-import { pathOf, startProgram } from "../processes.ts";
+import { pathOf, SOURCE_MAIN, startReplica } from "../processes.ts";
 import { instanceMessage } from "../register/instances.ts";
 
 const PORTS = ["listen", "admin", "dns", "consul", "eureka", "nacos"] as const;
@@ -28,21 +29,11 @@ function instanceAt(index: number, size: number, release = 0): Instance {
 
 export async function startFleet(size: number) {
   const ports = {} as Record<keyof Ports, string>;
-  for (const name of PORTS) ports[name] = `127.0.0.1:${await freePort()}`;
-  const node = [
-    process.execPath,
-    "--import",
-    pathOf("lag-on-signal.ts"),
-    pathOf("../src/apps/cli/main.ts"),
-  ];
-  const flags = [...PORTS.flatMap((name) => [`--${name}`, ports[name]]), "--settle-after", "0s"];
-  const isReady = async () => (await fetch(`http://${ports.admin}/readyz`)).ok;
-  const server = await startProgram(
-    "weir",
-    [...node, "server", "--state-dir=none", ...flags],
-    ports.listen,
-    isReady,
-  );
+  for (const name of PORTS) ports[name] = await freeAddress();
+  const weir = [process.execPath, "--import", pathOf("lag-on-signal.ts"), SOURCE_MAIN];
+  const { listen: address, admin: adminAddress, ...others } = ports;
+  const flags = Object.entries(others).flatMap(([name, port]) => [`--${name}`, port]);
+  const server = await startReplica(weir, { address, adminAddress, settleAfter: "0s", flags });
   const client = new RegistryServiceClient(ports.listen, credentials.createInsecure());
   const session = client.attach().on("error", () => undefined);
   session.write({

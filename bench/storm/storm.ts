@@ -6,9 +6,9 @@ import { DiscoveryServiceClient, type ResolveResponse } from "../../src/gen/weir
 import { EMPTY_DIGEST } from "../../src/shared/core/digest.ts";
 import { waitUntil } from "../../test/support/harness/wait-until.ts";
 import { checkoutOf } from "../checkout.ts";
-import { type Replica, startCluster } from "../cluster.ts";
+import { startCluster } from "../cluster.ts";
 import { median, round } from "../median.ts";
-import { collectGarbage, cpuSince, pathOf, residentBytes } from "../processes.ts";
+import { collectGarbage, cpuSince, pathOf, type Replica, residentBytes } from "../processes.ts";
 import { Remote } from "../remote.ts";
 import type { BenchResult } from "../result.ts";
 import { connectRegistry, register, registerMany } from "../watch/registry.ts";
