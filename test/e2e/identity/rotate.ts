@@ -1,4 +1,5 @@
 /** `npm run e2e -- rotate`: enables strict mutual TLS in a running mesh, and then rotates every certificate. */
+
 import { X509Certificate } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,14 +9,10 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { type AgentProcess, startAgent } from "../harness/agents.ts";
 import { type Cluster, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
+import { PROTOCOLS, startWordServer } from "../harness/protocols.ts";
 import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { type Program, Stage } from "../harness/stage.ts";
-import {
-  ECHO_SERVICE_PROTOCOLS,
-  PROTOCOLS,
-  ProtocolLoad,
-  startEchoServers,
-} from "./protocol-load.ts";
+import { ECHO_SERVICE_PROTOCOLS, ProtocolLoad } from "./protocol-load.ts";
 
 /** Certificate lifetimes in seconds. Short enough to observe automatic leaf renewal and root retirement. */
 const LIFE = { full: 30, small: 16 };
@@ -74,14 +71,14 @@ function verdict(
   held: string[],
 ): RunOutcome {
   const failures = loads.flatMap(({ others }) => others);
-  const sum = (all: ProtocolLoad[]) => all.reduce((count, load) => count + load.echoedCount, 0);
+  const sum = (all: ProtocolLoad[]) => all.reduce((count, load) => count + load.echoed.length, 0);
   const figures = {
     requests: sum(loads) + failures.length,
     failed: failures.length,
     wrongly_allowed: Math.max(seen, sum(forbidden)),
     refused: forbidden.flatMap(({ others }) => others).length,
   };
-  const unused = PROTOCOLS.filter((one) => loads.some(({ echoed }) => !echoed[one]));
+  const unused = PROTOCOLS.filter((one) => loads.some(({ echoed }) => !echoed.includes(one)));
   return buildRunOutcome("rotate", figures, [
     ...failures.slice(0, 10),
     ...held,
@@ -129,16 +126,21 @@ class Mesh {
 
   /** Starts an agent with one instance of each service. */
   async server(id: string) {
-    const ports = await startEchoServers(this.#stage, (word) => {
+    const echo = (word: string): string => {
       if (word.includes(FORBIDDEN)) this.wronglySeen++;
-    });
-    const instances = Object.entries(ECHO_SERVICE_PROTOCOLS).map(([service, protocol]) => ({
-      service,
-      id,
-      defaults: { protocol },
-      probe: { tcp: true, interval: "500ms", rise: 1 },
-      ports: [{ name: "main", port: ports[service as keyof typeof ports], protocol }],
-    }));
+      return word;
+    };
+    const instances = await Promise.all(
+      Object.entries(ECHO_SERVICE_PROTOCOLS).map(async ([service, protocol]) => ({
+        service,
+        id,
+        defaults: { protocol },
+        probe: { tcp: true, interval: "500ms", rise: 1 },
+        ports: [
+          { name: "main", port: await startWordServer(this.#stage, protocol, echo), protocol },
+        ],
+      })),
+    );
     const plain = await this.#agent(id, { instances });
     const rejoin = async () => {
       const token = await this.weir(

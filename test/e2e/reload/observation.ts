@@ -14,13 +14,13 @@ import {
   type SettingsModel,
   upstreamHostName,
 } from "./model.ts";
-import { type CallTarget, callOnce } from "./traffic.ts";
+import { type Call, callOnce } from "./traffic.ts";
 
 /** A call that must succeed under the settings. Its name contains every setting that the call depends on. */
 export interface ExpectedCall {
   readonly name: string;
   /** A function, because the address of a named upstream is known only when the agent has written its hosts file. */
-  readonly call: () => CallTarget;
+  readonly call: () => Call;
   readonly answer: RegExp;
 }
 
@@ -34,7 +34,7 @@ export function expectedCallsOf(
     const { kind, owner, service } = slot;
     const port = site.ports[i] ?? 0;
     const expectation = (
-      protocol: CallTarget["protocol"],
+      protocol: Call["protocol"],
       target: string,
       authority: string,
       path = "/",
@@ -47,10 +47,10 @@ export function expectedCallsOf(
         authority,
         path,
       }),
-      answer: new RegExp(protocol === "http" ? `^${target} for ${owner}$` : `^${target}$`),
+      answer: new RegExp(protocol === "http1" ? `^${target} for ${owner}$` : `^${target}$`),
     });
     const callsTo = (target: keyof typeof CALLED_SERVICE_PROTOCOLS, authority: string) =>
-      (({ http1: ["http", "websocket"], grpc: ["grpc"], tcp: ["tcp"] }) as const)[
+      (({ http1: ["http1", "websocket"], grpc: ["grpc"], tcp: ["tcp"] }) as const)[
         CALLED_SERVICE_PROTOCOLS[target]
       ].map((protocol) => expectation(protocol, target, authority));
     if (kind !== "listen") return callsTo(service, "localhost");
@@ -58,7 +58,7 @@ export function expectedCallsOf(
     return [
       ...callsTo("pages", "pages.weir"),
       ...callsTo("calls", "calls.weir"),
-      ...(route ? [expectation("http", route, "localhost", "/routed")] : []),
+      ...(route ? [expectation("http1", route, "localhost", "/routed")] : []),
     ];
   });
 }

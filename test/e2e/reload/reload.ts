@@ -279,7 +279,7 @@ class Trial {
       name: `requests to ${owner}`,
       call: () =>
         ({
-          protocol: "http",
+          protocol: "http1",
           host: "127.0.0.1",
           port: mesh.frontPort,
           authority: `${owner}.weir`,
