@@ -1,7 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { createServer, type Server } from "node:http";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { Mesh } from "../../../src/apps/library/main.ts";
 import { freePort, listenOnFreePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -98,22 +97,10 @@ export class OrdersService {
     const port = await listenOnFreePort(server);
     const orders = new OrdersService(server, port);
     await mesh.register({ service: "orders", port, probe: { tcp: true, interval: "500ms" } });
-    let isOver = false;
-    stage.onClose(async () => {
-      isOver = true;
-      server.close();
-      server.closeAllConnections();
-    });
-    const call = async (): Promise<void> => {
-      while (!isOver) {
-        mesh
-          .fetch("http://orders.weir/")
-          .then((response) => response.text())
-          .catch(() => undefined);
-        await sleep(CALL_EVERY_MS);
-      }
-    };
-    void call();
+    stage.onClose(() => void orders.stop());
+    stage.load({ everyMs: CALL_EVERY_MS }, async () =>
+      (await mesh.fetch("http://orders.weir/")).text(),
+    );
     return orders;
   }
 

@@ -1,4 +1,5 @@
 /** Drains and rolling deploys, as the clients of Consul, Eureka and Nacos experience them with their default caches. */
+
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -6,6 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import type { LoadLoop } from "../../support/load/load-loop.ts";
 import {
   type ControlPlane,
   startControlPlane,
@@ -119,8 +121,10 @@ export async function judgeRegistryCaller(
   await Promise.all([launch("drained", "a"), launch("drained", "b")]);
   const old = await Promise.all([launch("deployed", "v1-a"), launch("deployed", "v1-b")]);
   const send = await start(stage, port);
-  const [drained, deployed] = [new Load(send, "drained"), new Load(send, "deployed")];
-  await Promise.all([drained.reach(["a", "b"]), deployed.reach(["v1-a", "v1-b"])]);
+  const loadOn = (service: string) =>
+    stage.load({ pauseMs: 100 }, () => send(service).catch(String));
+  const [drained, deployed] = [loadOn("drained"), loadOn("deployed")];
+  await Promise.all([reach(drained, ["a", "b"]), reach(deployed, ["v1-a", "v1-b"])]);
   stage.note(`${name} reaches all instances`);
   const verdict = (setting: string, outcome: Verdict["outcome"], detail: string): Verdict => {
     const description = `${outcome}: ${name}, ${setting}: ${detail.trim()}`;
@@ -138,14 +142,14 @@ export async function judgeRegistryCaller(
       "--server",
       plane.address,
     ]);
-    drained.outcomes.length = 0;
+    drained.answers.length = 0;
     await delay(OBSERVED_MS);
-    const late = drained.outcomes.filter((one) => one !== "b").length;
+    const late = drained.answers.filter((one) => one !== "b").length;
     const outcome = (exit !== 0 && "wrong") || (late > 0 && "false-safe") || "same";
     return verdict(
       "drain",
       outcome,
-      `${late} of ${drained.outcomes.length} later requests missed the other instance. ${stdout}`,
+      `${late} of ${drained.answers.length} later requests missed the other instance. ${stdout}`,
     );
   };
   const deploy = async (): Promise<Verdict> => {
@@ -155,16 +159,16 @@ export async function judgeRegistryCaller(
       await program.exited;
     }
     await delay(OBSERVED_MS / 2);
-    const lost = deployed.outcomes.filter((one) => !one.startsWith("v"));
+    const lost = deployed.answers.filter((one) => !one.startsWith("v"));
     return verdict(
       "deploy",
       lost.length > 0 ? "wrong" : "same",
-      `${lost.length} of ${deployed.outcomes.length} requests were lost ${lost[0] ?? ""}`,
+      `${lost.length} of ${deployed.answers.length} requests were lost ${lost[0] ?? ""}`,
     );
   };
-  return Promise.all([drain(), deploy()]).finally(() =>
-    [drained, deployed].map((load) => load.stop()),
-  );
+  return Promise.all([drain(), deploy()]).finally(() => {
+    for (const load of [drained, deployed]) void load.stop();
+  });
 }
 
 /** The drain deadline is the one that the manual asks for with these clients. */
@@ -192,28 +196,10 @@ async function launchInstance(
   return program;
 }
 
-/** Sends ten requests a second. */
-class Load {
-  readonly outcomes: string[] = [];
-  #isStopped = false;
-
-  constructor(send: Ask, service: string) {
-    void (async () => {
-      for (; !this.#isStopped; await delay(100)) this.outcomes.push(await send(service));
-    })();
-  }
-
-  /** Waits until each instance has answered, and forgets the outcomes so far. */
-  async reach(instances: readonly string[]): Promise<void> {
-    await waitUntil(
-      `${instances} answer`,
-      () => instances.every((one) => this.outcomes.includes(one)),
-      { timeoutMs: 180_000 },
-    );
-    this.outcomes.length = 0;
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-  }
+/** Waits until each instance has answered, and forgets the answers so far. */
+async function reach({ answers }: LoadLoop<string>, instances: readonly string[]): Promise<void> {
+  await waitUntil(`${instances} answer`, () => instances.every((one) => answers.includes(one)), {
+    timeoutMs: 180_000,
+  });
+  answers.length = 0;
 }

@@ -1,8 +1,10 @@
 /** The HTTP servers behind the registrations, and the load that is sent to them. */
+
 import { once } from "node:events";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { LoadLoop } from "../../support/load/load-loop.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { TestInstanceInfo } from "./programs.ts";
@@ -63,23 +65,14 @@ export class TestBackend implements TestInstanceInfo {
 }
 
 /** Sends POST requests, which proxies must not retry, to one service. */
-export class PostLoad {
-  sentCount = 0;
-  readonly #failures: string[] = [];
-  readonly #open = new Set<Promise<unknown>>();
-  readonly #timer: NodeJS.Timeout;
-
+export class PostLoad extends LoadLoop<void> {
   constructor(stage: Stage, proxyPort: number, { namespace, service }: TestInstanceInfo) {
     const asked = { method: "POST", body: "x", headers: { host: `${service}.${namespace}.weir` } };
-    this.#timer = setInterval(() => {
-      this.sentCount++;
-      const request = sendRequestTo({ port: proxyPort }, asked)
-        .then(({ status, body }) => status === 200 || this.#failures.push(`${status} ${body}`))
-        .catch((error: unknown) => this.#failures.push(String(error)))
-        .finally(() => this.#open.delete(request));
-      this.#open.add(request);
-    }, REQUEST_INTERVAL_MS);
-    stage.onClose(() => void clearInterval(this.#timer));
+    super({ everyMs: REQUEST_INTERVAL_MS }, async () => {
+      const { status, body } = await sendRequestTo({ port: proxyPort }, asked);
+      if (status !== 200) throw new Error(`${status} ${body}`);
+    });
+    stage.onClose(() => void this.stop());
   }
 
   /** Waits until 20 consecutive requests reach none of the given backends. */
@@ -100,10 +93,8 @@ export class PostLoad {
 
   /** Stops the load. @throws Error if a request has failed */
   async end(): Promise<void> {
-    clearInterval(this.#timer);
-    await waitUntil("the last requests end", () => this.#open.size === 0);
-    const [first] = this.#failures;
-    if (first !== undefined)
-      throw new Error(`${this.#failures.length} of ${this.sentCount} requests failed: ${first}`);
+    void this.stop();
+    await waitUntil("the last requests end", () => this.inFlight === 0);
+    await this.finish();
   }
 }

@@ -72,7 +72,7 @@ export function runRebalanceTest(
       xds_clients: seen.xds.size,
       xds_share_min: rounded(seen.xds.shareMin(ids)),
       xds_moved_ratio: rounded(ratioOf(seen.xds)),
-      ...traffic,
+      ...traffic(),
     };
     const shortfalls = [
       figures.share_min < MIN_SHARE && `a replica has ${figures.share_min} of its share`,
@@ -114,29 +114,25 @@ async function startFleet(
   return meshes;
 }
 
-/** Sends POSTs from the clients in turn, and counts removed instances at each replica. @returns live counters */
+/** Sends POSTs from the clients in turn, and counts removed instances at each replica. @returns a function that reads the counts */
 function startTraffic(stage: Stage, meshes: readonly Mesh[], addresses: readonly string[]) {
-  const counts = { requests: 0, failed: 0, lost: 0 };
+  let lost = 0;
   const crowd = new WatcherPool(stage, {
     watches() {},
     saw(_watcher, changes) {
-      counts.lost += changes.filter(({ kind }) => kind === "removed").length;
+      lost += changes.filter(({ kind }) => kind === "removed").length;
     },
   });
   crowd.add(
     addresses.map((at, i) => ({ id: `watcher-${i}`, replicas: [at], services: ["app", "fleet"] })),
   );
-  const timer = setInterval(() => {
-    meshes[counts.requests++ % meshes.length]
-      ?.fetch("http://app.weir/", { method: "POST", body: "x" })
-      .then(async (response) => {
-        await response.text();
-        if (!response.ok) counts.failed++;
-      })
-      .catch(() => counts.failed++);
-  }, 20);
-  stage.onClose(async () => clearInterval(timer));
-  return counts;
+  const load = stage.load({ everyMs: 20 }, async (turn) => {
+    const mesh = meshes[turn % meshes.length] as Mesh;
+    const response = await mesh.fetch("http://app.weir/", { method: "POST", body: "x" });
+    await response.text();
+    if (!response.ok) throw new Error(`status ${response.status}`);
+  });
+  return () => ({ requests: load.sentCount, failed: load.failures.length, lost });
 }
 
 function rounded(figure: number): number {

@@ -1,13 +1,7 @@
 import { LoadGenerator } from "../../support/load/load.ts";
 import type { LoadTestReport } from "../../support/load/load-protocol.ts";
 import { type AgentProcess, startAgent } from "../harness/agents.ts";
-import {
-  LOADED_SERVICE,
-  POST_BODY_BYTES,
-  POST_SHARE,
-  SERVICE_HOST,
-  SLOW_SHARE,
-} from "../harness/scale.ts";
+import { LOADED_SERVICE, SLOW_SHARE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { PartitionSide } from "./populate.ts";
 
@@ -34,14 +28,6 @@ export async function startTraffic(
       });
     }),
   );
-  const load = new LoadGenerator({
-    targets: agents.map(({ id, origin }) => ({ name: id, origin })),
-    requestsPerSecond,
-    postShare: POST_SHARE,
-    slowShare: SLOW_SHARE,
-    bodyBytes: POST_BODY_BYTES,
-    host: SERVICE_HOST,
-  });
-  stage.onClose(() => load.stop() as undefined);
+  const load = new LoadGenerator({ targets: agents, requestsPerSecond, slowShare: SLOW_SHARE });
   return { agents, finish: () => load.finish() };
 }

@@ -14,11 +14,8 @@ import {
   checkRequestRate,
   LOADED_SERVICE,
   loadFailureLines,
-  POST_BODY_BYTES,
-  POST_SHARE,
   type RunOutcome,
   type RunScale,
-  SERVICE_HOST,
 } from "../harness/scale.ts";
 import { waitUntilServed } from "../harness/served.ts";
 import { Stage } from "../harness/stage.ts";
@@ -51,14 +48,10 @@ export function runDeployTest(scale: RunScale, say: (line: string) => void): Pro
     for (const id of AGENTS)
       agents.push(await startAgent(stage, { id, controlPlane: plane.address, config }));
     const load = new LoadGenerator({
-      targets: agents.map(({ id, origin }) => ({ name: id, origin })),
+      targets: agents,
       requestsPerSecond: scale.requestsPerSecond,
-      postShare: POST_SHARE,
       slowShare: scale.slowShare,
-      bodyBytes: POST_BODY_BYTES,
-      host: SERVICE_HOST,
     });
-    stage.onClose(() => load.stop() as undefined);
     stage.note(
       `${scale.requestsPerSecond} requests/s over ${agents.length} agents to ${olds.length} instances`,
     );

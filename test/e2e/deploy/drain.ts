@@ -23,11 +23,8 @@ import {
   checkRequestRate,
   LOADED_SERVICE,
   loadFailureLines,
-  POST_BODY_BYTES,
-  POST_SHARE,
   type RunOutcome,
   type RunScale,
-  SERVICE_HOST,
 } from "../harness/scale.ts";
 import { waitUntilServed } from "../harness/served.ts";
 import { Stage } from "../harness/stage.ts";
@@ -136,14 +133,10 @@ async function populate(stage: Stage, cluster: Cluster, scale: RunScale): Promis
   const controlPlane = anyOf(live, random).address;
   const sleeper = await startAgent(stage, { id: "sleeper", controlPlane, config });
   const load = new LoadGenerator({
-    targets: relayed.map(({ agent }) => ({ name: agent.id, origin: agent.origin })),
+    targets: relayed.map(({ agent }) => agent),
     requestsPerSecond: scale.requestsPerSecond,
-    postShare: POST_SHARE,
     slowShare: scale.slowShare,
-    bodyBytes: POST_BODY_BYTES,
-    host: SERVICE_HOST,
   });
-  stage.onClose(() => load.stop() as undefined);
   const tally: Tally = {
     drains: 0,
     named: 0,

@@ -10,11 +10,8 @@ import {
   checkRequestRate,
   LOADED_SERVICE,
   loadFailureLines,
-  POST_BODY_BYTES,
-  POST_SHARE,
   type RunOutcome,
   type RunScale,
-  SERVICE_HOST,
 } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
@@ -48,14 +45,10 @@ export function runControlPlaneOutage(
     for (const id of AGENTS)
       agents.push(await startAgent(stage, { id, controlPlane: plane.address, config }));
     const load = new LoadGenerator({
-      targets: agents.map(({ id, origin }) => ({ name: id, origin })),
+      targets: agents,
       requestsPerSecond: scale.requestsPerSecond,
-      postShare: POST_SHARE,
       slowShare: scale.slowShare,
-      bodyBytes: POST_BODY_BYTES,
-      host: SERVICE_HOST,
     });
-    stage.onClose(() => load.stop() as undefined);
     await delay(WARM_UP_MS);
     const server = plane.program();
     server.signal("SIGKILL");

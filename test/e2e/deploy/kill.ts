@@ -9,11 +9,8 @@ import {
   checkRequestRate,
   LOADED_SERVICE,
   loadFailureLines,
-  POST_BODY_BYTES,
-  POST_SHARE,
   type RunOutcome,
   type RunScale,
-  SERVICE_HOST,
 } from "../harness/scale.ts";
 import { waitUntilServed } from "../harness/served.ts";
 import { Stage } from "../harness/stage.ts";
@@ -50,14 +47,10 @@ export function runKillTest(scale: RunScale, say: (line: string) => void): Promi
     for (const id of AGENTS)
       agents.push(await startAgent(stage, { id, controlPlane: plane.address, config }));
     const load = new LoadGenerator({
-      targets: agents.map(({ id, origin }) => ({ name: id, origin })),
+      targets: agents,
       requestsPerSecond: scale.requestsPerSecond,
-      postShare: POST_SHARE,
       slowShare: 0,
-      bodyBytes: POST_BODY_BYTES,
-      host: SERVICE_HOST,
     });
-    stage.onClose(() => load.stop() as undefined);
     const picks = new EndpointPickTracker(stage, agents);
     const freezes = watchFreezes(stage, plane);
     await waitUntilServed(load, agents, names);

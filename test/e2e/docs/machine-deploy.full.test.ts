@@ -8,6 +8,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
+import { LoadLoop } from "../../support/load/load-loop.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
@@ -34,11 +35,7 @@ test("the manual's deploy procedure replaces a service's version without a faile
       String,
     );
   await waitUntil(async () => expect(await call()).toBe("v1"));
-  const answers = new Set<string>();
-  let isOver = false;
-  const load = (async () => {
-    while (!isOver) answers.add(await call());
-  })();
+  const load = new LoadLoop({ pauseMs: 0 }, call);
 
   write(both);
   const commands = [
@@ -56,7 +53,6 @@ test("the manual's deploy procedure replaces a service's version without a faile
     expect(agent.stderr.match(/SIGHUP: reloaded; applied: default\/web/g)).toHaveLength(2),
   );
   expect(await call()).toBe("v2");
-  isOver = true;
-  await load;
+  const answers = new Set(await load.finish());
   expect([...answers].filter((answer) => answer !== "v2")).toEqual(["v1"]);
 });

@@ -87,7 +87,7 @@ export async function checkCertificates(stage: Stage) {
   await judge.checkSharedCertificates("after a restart without the authority", [LAST], 0);
   await judge.checkKeysStayOnGateways();
   const { checks, wrong } = judge;
-  return { checks, wrong, requests: visitors.requestCount, failures: visitors.failures };
+  return { checks, wrong, requests: visitors.sentCount, failures: visitors.failures };
 }
 
 class Judge {

@@ -2,6 +2,7 @@ import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { Agent, get } from "node:https";
 import { text } from "node:stream/consumers";
+import { LoadLoop } from "../../support/load/load-loop.ts";
 
 const PER_SECOND = 100;
 const PATIENCE_MS = 20_000;
@@ -10,29 +11,22 @@ const PATIENCE_MS = 20_000;
 const VISITOR = "127.0.0.3";
 
 /** Sends HTTPS requests at a steady rate and verifies the certificate. Every second request uses a new connection. */
-export class HttpsLoadGenerator {
+export class HttpsLoadGenerator extends LoadLoop<void> {
   readonly hosts: string[];
-  readonly failures: string[] = [];
-  requestCount = 0;
-  readonly #open = new Set<Promise<void>>();
   readonly #pool = new Agent({ keepAlive: true, scheduling: "fifo" });
-  readonly #timer: NodeJS.Timeout;
 
   constructor(port: number, ca: string, hosts: readonly string[]) {
-    this.hosts = [...hosts];
-    this.#timer = setInterval(() => {
-      const turn = this.requestCount++;
+    super({ everyMs: 1_000 / PER_SECOND }, (turn) => {
       const host = this.hosts[(turn >> 1) % this.hosts.length] ?? "";
-      const done = this.#visit({ port, ca, host, agent: turn % 2 === 0 && this.#pool })
-        .catch((error: unknown) => void this.failures.push(`${host}: ${String(error)}`))
-        .finally(() => this.#open.delete(done));
-      this.#open.add(done);
-    }, 1_000 / PER_SECOND);
+      return this.#visit({ port, ca, host, agent: turn % 2 === 0 && this.#pool }).catch(
+        (cause: unknown) => Promise.reject(new Error(host, { cause })),
+      );
+    });
+    this.hosts = [...hosts];
   }
 
-  async stop(): Promise<void> {
-    clearInterval(this.#timer);
-    await Promise.all(this.#open);
+  override async stop(): Promise<void> {
+    await super.stop();
     this.#pool.destroy();
   }
 

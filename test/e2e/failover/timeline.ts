@@ -1,6 +1,8 @@
 /** Runs one failover scenario: warm-up, fault, measurement and recovery. */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { LoadLoop } from "../../support/load/load-loop.ts";
 import type { FaultableInstance } from "../../support/proxy/faultable-instance.ts";
 import type { SendRequest } from "../../support/proxy/request-senders.ts";
 import { type FailoverScenario, INSTANCE_LAYOUTS } from "./scenarios.ts";
@@ -50,7 +52,7 @@ export async function runFailoverScenario(
   { settleMs, measureMs }: FailoverTiming,
 ): Promise<FailoverOutcome> {
   const loads = senders.map(startLoad);
-  const samples = loads[0]?.samples ?? [];
+  const samples = loads[0]?.answers ?? [];
   try {
     await delay(WARM_UP_MS);
     const countAt = ({ spec }: FaultableInstance, sinceMs = 0): number =>
@@ -77,31 +79,20 @@ export async function runFailoverScenario(
       () => used.length > 0 && used.every((instance) => countAt(instance, recoversAtMs) >= 5),
       { timeoutMs: MAX_RETURN_MS, intervalMs: 250 },
     ).catch(() => false);
-    await Promise.all(loads.map(({ stop }) => stop()));
-    const successPercents = loads.map((load) => successPercent(load.samples, fromMs, toMs));
+    await Promise.all(loads.map((load) => load.finish()));
+    const successPercents = loads.map((load) => successPercent(load.answers, fromMs, toMs));
     return { successPercents, hasReturned };
   } finally {
-    await Promise.all(loads.map(({ stop }) => stop()));
+    await Promise.all(loads.map((load) => load.stop()));
   }
 }
 
 /** Starts an open-loop load, so that hanging requests do not reduce the number of samples. */
-function startLoad({ send, perSecond }: LoadSender) {
-  const samples: Sample[] = [];
-  const running = new Set<Promise<unknown>>();
-  const timer = setInterval(() => {
-    const atMs = performance.now();
-    const sent: Promise<unknown> = send(PATIENCE_MS).then((instance) => {
-      running.delete(sent);
-      samples.push({ atMs, instance });
-    });
-    running.add(sent);
-  }, 1_000 / perSecond);
-  const stop = (): Promise<unknown> => {
-    clearInterval(timer);
-    return Promise.all(running);
-  };
-  return { samples, stop };
+function startLoad({ send, perSecond }: LoadSender): LoadLoop<Sample> {
+  return new LoadLoop({ everyMs: 1_000 / perSecond }, async (_, atMs) => ({
+    atMs,
+    instance: await send(PATIENCE_MS),
+  }));
 }
 
 function successPercent(samples: readonly Sample[], fromMs: number, toMs: number): number {

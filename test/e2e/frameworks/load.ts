@@ -1,7 +1,9 @@
 /** Load that a proxy must not retry, with requests always in flight. */
+
 import { promisify } from "node:util";
 import { Client, credentials } from "@grpc/grpc-js";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { LoadLoop } from "../../support/load/load-loop.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import type { Stage } from "../harness/stage.ts";
 
@@ -44,43 +46,33 @@ export function grpcSender(proxyPort: number, stage: Stage): Send {
   );
 }
 
-export class ContinuousLoad {
-  /** One entry per successful request. */
-  readonly responders: Responder[] = [];
-  readonly failures: string[] = [];
-  /** The current step of the run, which labels failures. */
-  step = "start";
-  #isStopped = false;
-  readonly #loops: Promise<unknown>;
-
-  constructor(send: Send) {
-    this.#loops = Promise.all(Array.from({ length: CONCURRENCY }, () => this.#repeat(send)));
+export class ContinuousLoad extends LoadLoop<Responder> {
+  /** @param step returns the current step of the run, which labels failures */
+  constructor(send: Send, step: () => string) {
+    super({ pauseMs: 0, lanes: CONCURRENCY }, () =>
+      send()
+        .then(responderOf)
+        .catch((error: unknown) => Promise.reject(new Error(`in ${step()}`, { cause: error }))),
+    );
   }
 
   /** Waits until matching processes have sent several more rounds of responses. */
   async reaches(what: string, matches: (responder: Responder) => boolean): Promise<void> {
-    const from = this.responders.length;
+    const from = this.answers.length;
     await waitUntil(
       `requests reach ${what}`,
-      () => this.responders.slice(from).filter(matches).length >= 4 * CONCURRENCY,
+      () => this.answers.slice(from).filter(matches).length >= 4 * CONCURRENCY,
     );
   }
 
-  async stop(): Promise<void> {
-    this.#isStopped = true;
-    await waitUntil("the last requests end", () => this.#loops);
+  override async stop(): Promise<void> {
+    const stopped = super.stop();
+    await waitUntil("the last requests end", () => stopped.then(() => true));
   }
+}
 
-  async #repeat(send: Send): Promise<void> {
-    while (!this.#isStopped) {
-      try {
-        const body = await send();
-        const match = /^(\d+) (\d+)\n?$/.exec(body);
-        if (match === null) throw new Error(`unexpected response: ${body}`);
-        this.responders.push({ port: Number(match[1]), pid: Number(match[2]) });
-      } catch (error) {
-        this.failures.push(`${this.step}: ${String(error)}`);
-      }
-    }
-  }
+function responderOf(body: string): Responder {
+  const match = /^(\d+) (\d+)\n?$/.exec(body);
+  if (match === null) throw new Error(`unexpected response: ${body}`);
+  return { port: Number(match[1]), pid: Number(match[2]) };
 }

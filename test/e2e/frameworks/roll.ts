@@ -33,37 +33,38 @@ export async function rollFramework(
 
   let current = await deploy(0);
   await waitUntil("the first generation serves", send, { intervalMs: 200 });
-  const load = new ContinuousLoad(send);
+  let step = "start";
+  const load = new ContinuousLoad(send, () => step);
   const shortfalls: string[] = [];
   try {
     await load.reaches("the first server", ({ port }) => port === current.port);
     for (let roll = 1; roll <= ROLLS; roll++) {
       const old = current;
-      load.step = `roll ${roll}, reload`;
+      step = `roll ${roll}, reload`;
       if (old.reload) await replaceWorkers(load, old.reload);
-      load.step = `roll ${roll}, start`;
+      step = `roll ${roll}, start`;
       current = await deploy(roll);
       await load.reaches("the new server", ({ port }) => port === current.port);
       // Stopping a server that the agent already avoids would prove nothing.
       await load.reaches("the old server", ({ port }) => port === old.port);
-      load.step = `roll ${roll}, stop`;
+      step = `roll ${roll}, stop`;
       await old.stop();
       await assertInstanceCount(stage, address, 1);
       await load.reaches("the remaining server", ({ port }) => port === current.port);
     }
     await load.stop();
-    load.step = "last stop";
+    step = "last stop";
     await current.stop();
     await assertInstanceCount(stage, address, 0);
   } catch (error) {
-    shortfalls.push(`${load.step}: ${String(error)}`);
+    shortfalls.push(`${step}: ${String(error)}`);
     await load.stop();
   }
   const failed = load.failures.length;
-  const requests = load.responders.length + failed;
-  const processes = new Set(load.responders.map(({ pid }) => pid)).size;
+  const requests = load.endedCount;
+  const processes = new Set(load.answers.map(({ pid }) => pid)).size;
   stage.note(`${framework.name}: ${requests} requests to ${processes} processes, ${failed} failed`);
-  if (failed > 0) shortfalls.push(`${failed} requests failed, the first in ${load.failures[0]}`);
+  if (failed > 0) shortfalls.push(`${failed} requests failed, the first at ${load.failures[0]}`);
   return buildRunOutcome(framework.name, { requests, failed }, shortfalls);
 }
 
@@ -72,7 +73,7 @@ async function replaceWorkers(load: ContinuousLoad, reload: () => Promise<void>)
   const existing = new Set(readdirSync("/proc").map(Number));
   await reload();
   await waitUntil("the old workers exit", () =>
-    load.responders.every(({ pid }) => !existing.has(pid) || !existsSync(`/proc/${pid}`)),
+    load.answers.every(({ pid }) => !existing.has(pid) || !existsSync(`/proc/${pid}`)),
   );
   await load.reaches("the new workers", ({ pid }) => !existing.has(pid));
 }

@@ -10,11 +10,8 @@ import { Registrar } from "../harness/registrar.ts";
 import {
   buildRunOutcome,
   LOADED_SERVICE,
-  POST_BODY_BYTES,
-  POST_SHARE,
   type RunOutcome,
   type RunScale,
-  SERVICE_HOST,
 } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
@@ -50,14 +47,10 @@ resolvers weir
     const origin = `http://127.0.0.1:${port}`;
     await waitUntil("HAProxy answers", async () => (await fetch(origin)).ok);
     const load = new LoadGenerator({
-      targets: [{ name: "haproxy", origin }],
+      targets: [{ id: "haproxy", origin }],
       requestsPerSecond: scale.requestsPerSecond,
-      postShare: POST_SHARE,
       slowShare: 0,
-      bodyBytes: POST_BODY_BYTES,
-      host: SERVICE_HOST,
     });
-    stage.onClose(() => load.stop() as undefined);
     for (const old of olds) {
       await start(old.name.replace("old", "new"));
       await stage.command(["drain", LOADED_SERVICE, old.name, "--server", plane.address]);

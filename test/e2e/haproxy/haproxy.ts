@@ -19,11 +19,8 @@ import {
   checkRequestRate,
   LOADED_SERVICE,
   loadFailureLines,
-  POST_BODY_BYTES,
-  POST_SHARE,
   type RunOutcome,
   type RunScale,
-  SERVICE_HOST,
 } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { runHaproxyDnsTest } from "./haproxy-dns.ts";
@@ -78,14 +75,10 @@ function byRuntimeApi(scale: RunScale, say: (line: string) => void): Promise<Run
     await settled();
     await waitUntil("HAProxy answers", async () => (await fetch(origin)).ok);
     const load = new LoadGenerator({
-      targets: [{ name: "haproxy", origin }],
+      targets: [{ id: "haproxy", origin }],
       requestsPerSecond: scale.requestsPerSecond,
-      postShare: POST_SHARE,
       slowShare: scale.slowShare,
-      bodyBytes: POST_BODY_BYTES,
-      host: SERVICE_HOST,
     });
-    stage.onClose(() => load.stop() as undefined);
     const setting = { stage, plane, registrar, load };
     const drains: DrainStats[] = [];
     for (const [i, old] of olds.entries()) {

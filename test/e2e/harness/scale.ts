@@ -162,10 +162,6 @@ export function buildRunOutcome(
   return { result, shortfalls };
 }
 
-/** The share of POSTs, and the size of their bodies. */
-export const POST_SHARE = 0.2;
-export const POST_BODY_BYTES = 1_024;
-
 /** The service under load, which requests select through the `Host` header. */
 export const LOADED_SERVICE = "orders";
 export const SERVICE_HOST = "orders.weir";

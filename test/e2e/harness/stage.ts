@@ -4,6 +4,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Fixture } from "../../support/harness/fixture.ts";
+import { LoadLoop, type Pace, type Send } from "../../support/load/load-loop.ts";
 import { WEIR_BUNDLE_PATH as WEIR } from "../../support/programs/weir-process.ts";
 import { type Nginx, type NginxOptions, startNginx } from "../../support/third-party/nginx.ts";
 import type { RunOutcome } from "./scale.ts";
@@ -99,6 +100,13 @@ export class Stage {
     const logPath = join(this.directory, `${name}.log`);
     this.#otherLogs.set(name, logPath);
     return logPath;
+  }
+
+  /** Starts a load, which stops sending at the latest when the run ends. */
+  load<Answer>(pace: Pace, send: Send<Answer>): LoadLoop<Answer> {
+    const load = new LoadLoop(pace, send);
+    this.onClose(() => void load.stop());
+    return load;
   }
 
   async nginx(options: NginxOptions): Promise<Nginx> {

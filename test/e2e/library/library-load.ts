@@ -1,8 +1,10 @@
 /** An open-loop load on the HTTP and the gRPC service, sent through the Weir library. */
+
 import { credentials, Metadata } from "@grpc/grpc-js";
 import { request } from "undici";
 import type { Mesh } from "../../../src/apps/library/main.ts";
 import { HealthClient } from "../../../src/gen/grpc/health/v1/health.ts";
+import { LoadLoop } from "../../support/load/load-loop.ts";
 import { type ClientReport, GRPC_SERVICE, HTTP_SERVICE } from "./library-protocol.ts";
 
 const TICK_MS = 5;
@@ -19,40 +21,37 @@ const MAX_FAILURES_KEPT = 10;
 export class LibraryLoad {
   readonly #mesh: Mesh;
   readonly #checks = new HealthClient(`weir:${GRPC_SERVICE}`, credentials.createInsecure());
-  readonly #names = new Set<string>();
-  readonly #failures: string[] = [];
-  readonly #times: number[] = [];
   readonly #startedAt = performance.now();
-  readonly #timer: NodeJS.Timeout;
-  #sent = 0;
-  #open = 0;
-  #failed = 0;
+  readonly #loop: LoadLoop<{ readonly name: string; readonly tookMs: number }>;
+  #namedCount = 0;
   onlyIdempotent = false;
 
   constructor(mesh: Mesh, requestsPerSecond: number) {
     this.#mesh = mesh;
-    this.#timer = setInterval(() => this.#tick(requestsPerSecond), TICK_MS);
+    this.#loop = new LoadLoop({ perSecond: requestsPerSecond, tickMs: TICK_MS }, (i) =>
+      this.#send(i),
+    );
   }
 
   /** Returns the instances that responded since the previous call of this method. */
   names(): string[] {
-    const names = [...this.#names];
-    this.#names.clear();
-    return names;
+    const answers = this.#loop.answers.slice(this.#namedCount);
+    this.#namedCount += answers.length;
+    return [...new Set(answers.map(({ name }) => name))];
   }
 
   /** Stops sending, waits for the requests in flight, and returns the report. */
   async finish(): Promise<ClientReport> {
-    clearInterval(this.#timer);
     const seconds = (performance.now() - this.#startedAt) / 1_000;
-    while (this.#open > 0) await new Promise((resolve) => setTimeout(resolve, TICK_MS));
+    await this.#loop.stop();
     this.#checks.close();
-    this.#times.sort((a, b) => a - b);
-    const at = (share: number) => this.#times[Math.floor(this.#times.length * share)] ?? 0;
+    const { answers, failures, sentCount } = this.#loop;
+    const times = answers.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
+    const at = (share: number) => times[Math.floor(times.length * share)] ?? 0;
     return {
-      requests: this.#sent,
-      failed: this.#failed,
-      failures: this.#failures,
+      requests: sentCount,
+      failed: failures.length,
+      failures: failures.slice(0, MAX_FAILURES_KEPT),
       seconds,
       p50Ms: at(0.5),
       p99Ms: at(0.99),
@@ -60,28 +59,12 @@ export class LibraryLoad {
     };
   }
 
-  #tick(requestsPerSecond: number): void {
-    const due = ((performance.now() - this.#startedAt) / 1_000) * requestsPerSecond;
-    while (this.#sent < due) this.#send(this.#sent++);
-  }
-
-  #send(i: number): void {
+  async #send(i: number): Promise<{ name: string; tookMs: number }> {
     const isSlow = i % SLOW_EVERY < 2;
     const isPost = !this.onlyIdempotent && i % POST_EVERY < 2;
     const answer = i % 2 === 0 ? this.#http(i, isSlow, isPost) : this.#grpc(isSlow);
     const startedAt = performance.now();
-    this.#open += 1;
-    answer
-      .then(
-        (name) => {
-          this.#names.add(name);
-          this.#times.push(performance.now() - startedAt);
-        },
-        (error: unknown) => this.#fail(i % 2 === 0 ? "http" : "grpc", error),
-      )
-      .finally(() => {
-        this.#open -= 1;
-      });
+    return { name: await answer, tookMs: performance.now() - startedAt };
   }
 
   /** Alternates between `mesh.fetch` and undici's `request`, to test both APIs. */
@@ -113,12 +96,5 @@ export class LibraryLoad {
         name = String(metadata.get("served-by")[0] ?? "");
       });
     });
-  }
-
-  #fail(kind: string, error: unknown): void {
-    this.#failed += 1;
-    if (this.#failures.length >= MAX_FAILURES_KEPT) return;
-    const text = error instanceof Error ? `${error.message} ${String(error.cause ?? "")}` : "";
-    this.#failures.push(`${new Date().toISOString()} ${kind}: ${text}`);
   }
 }

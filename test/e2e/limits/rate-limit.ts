@@ -1,9 +1,10 @@
 import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
-import { createServer, get, Agent as HttpAgent } from "node:http";
+import { createServer, get, Agent as HttpAgent, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { LoadLoop } from "../../support/load/load-loop.ts";
 import { type AgentProcess, startAgent } from "../harness/agents.ts";
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
 import { measureWithRetries } from "../harness/measure.ts";
@@ -100,26 +101,25 @@ interface Counts {
 
 /** An open-loop load generator with an adjustable rate per agent. */
 class Load {
-  readonly failures: string[] = [];
+  readonly #loops: LoadLoop[] = [];
   readonly #pool = new HttpAgent({ keepAlive: true });
-  readonly #timer: NodeJS.Timeout;
-  readonly #senders: { origin: string; rate: number; due: number; allowed: number }[];
+  readonly #senders: { origin: string; allowed: number }[];
   #refused = 0;
-  #isStopped = false;
 
   constructor(agents: readonly AgentProcess[]) {
-    this.#senders = agents.map(({ origin }) => ({ origin, rate: 0, due: 0, allowed: 0 }));
-    let lastMs = performance.now();
-    this.#timer = setInterval(() => {
-      const seconds = (performance.now() - lastMs) / 1_000;
-      lastMs += 1_000 * seconds;
-      for (const sender of this.#senders)
-        for (sender.due += sender.rate * seconds; sender.due >= 1; sender.due--) this.#send(sender);
-    }, 5);
+    this.#senders = agents.map(({ origin }) => ({ origin, allowed: 0 }));
+  }
+
+  get failures(): string[] {
+    return this.#loops.flatMap(({ failures }) => failures);
   }
 
   offer(rates: readonly number[]): void {
-    for (const [i, sender] of this.#senders.entries()) sender.rate = rates[i] ?? 0;
+    for (const loop of this.#loops) void loop.stop();
+    for (const [i, sender] of this.#senders.entries())
+      this.#loops.push(
+        new LoadLoop({ perSecond: rates[i] ?? 0, tickMs: 5 }, () => this.#send(sender)),
+      );
   }
 
   async measure(forMs: number): Promise<Counts> {
@@ -135,17 +135,17 @@ class Load {
   }
 
   stop(): void {
-    this.#isStopped = true;
-    clearInterval(this.#timer);
+    for (const loop of this.#loops) void loop.stop();
     this.#pool.destroy();
   }
 
-  #send(sender: { origin: string; allowed: number }): void {
-    get(sender.origin, { agent: this.#pool, headers: { host: "orders.weir" } }, (response) => {
-      const { statusCode, headers } = response.resume();
-      if (statusCode === 200) sender.allowed++;
-      else if (statusCode === 429 && headers["retry-after"]) this.#refused++;
-      else this.failures.push(`a request got ${statusCode}`);
-    }).on("error", (error) => this.#isStopped || this.failures.push(String(error)));
+  async #send(sender: { origin: string; allowed: number }): Promise<void> {
+    const options = { agent: this.#pool, headers: { host: "orders.weir" } };
+    const { statusCode, headers } = await new Promise<IncomingMessage>((resolve, reject) =>
+      get(sender.origin, options, (response) => resolve(response.resume())).on("error", reject),
+    );
+    if (statusCode === 200) sender.allowed++;
+    else if (statusCode === 429 && headers["retry-after"]) this.#refused++;
+    else throw new Error(`a request got ${statusCode}`);
   }
 }

@@ -43,8 +43,7 @@ export function runMaintenanceTest(
       controlPlane: "",
       config: { controlPlane: servers },
     });
-    const traffic = new Traffic(caller, ports);
-    stage.onClose(async () => traffic.stop());
+    const traffic = new Traffic(stage, caller, ports);
     await traffic.reaches(MACHINE, SERVICES);
     await traffic.reaches(OTHER, SERVICES);
     let restarts = 0;
@@ -172,14 +171,15 @@ class Traffic {
   readonly leaks: string[] = [];
   requests = 0;
   readonly #seen = new Set<string>();
-  #isStopped = false;
 
-  constructor(caller: AgentProcess, ports: readonly Ports[]) {
+  constructor(stage: Stage, caller: AgentProcess, ports: readonly Ports[]) {
     for (const service of SERVICES) {
-      void this.#repeat(service, "agent", 20, async () => [new URL(caller.origin).host]);
+      stage.load({ pauseMs: 20 }, () =>
+        this.#send(service, "agent", async () => [new URL(caller.origin).host]),
+      );
       for (const own of ports)
         for (const [via, list] of Object.entries(LISTS))
-          void this.#repeat(service, via, 300, () => list(own, service));
+          stage.load({ pauseMs: 300 }, () => this.#send(service, via, () => list(own, service)));
     }
   }
 
@@ -193,30 +193,19 @@ class Traffic {
         );
   }
 
-  stop(): void {
-    this.#isStopped = true;
-  }
-
-  async #repeat(
-    service: string,
-    via: string,
-    pauseMs: number,
-    list: () => Promise<string[]>,
-  ): Promise<void> {
-    for (; !this.#isStopped; await delay(pauseMs)) {
-      const wasClosed = this.closed.includes(service);
-      for (const address of await list().catch(() => [])) {
-        const host = await sendTo(address, service, { path: "/", headers: {} }).then(
-          outcomeOf,
-          String,
+  async #send(service: string, via: string, list: () => Promise<string[]>): Promise<void> {
+    const wasClosed = this.closed.includes(service);
+    for (const address of await list().catch(() => [])) {
+      const host = await sendTo(address, service, { path: "/", headers: {} }).then(
+        outcomeOf,
+        String,
+      );
+      this.requests++;
+      this.#seen.add(`${via} ${service} ${host}`);
+      if (host === MACHINE && wasClosed && this.closed.includes(service))
+        this.leaks.push(
+          `${new Date().toISOString()}: a request for ${service} leaked through ${via}`,
         );
-        this.requests++;
-        this.#seen.add(`${via} ${service} ${host}`);
-        if (host === MACHINE && wasClosed && this.closed.includes(service))
-          this.leaks.push(
-            `${new Date().toISOString()}: a request for ${service} leaked through ${via}`,
-          );
-      }
     }
   }
 }

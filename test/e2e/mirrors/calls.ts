@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { text } from "node:stream/consumers";
-import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import type { Stage } from "../harness/stage.ts";
 import type { Framework } from "./frameworks.ts";
 
 /** The outcomes of one caller's calls. */
@@ -31,22 +31,19 @@ export class CallLog {
   }
 }
 
-/** Calls a framework's service through an agent, until the signal is aborted. */
-export async function callThroughAgent(
+/** Calls a framework's service through an agent, until the run ends. */
+export function callThroughAgent(
+  stage: Stage,
   origin: string,
   framework: Framework,
   log: CallLog,
-  signal: AbortSignal,
-): Promise<void> {
-  const session = connect(origin).on("error", (error) => log.failures.push(String(error)));
-  while (!signal.aborted) {
-    await callOnce(session, framework).then(
-      (role) => log.answers.push(role),
-      (error: unknown) => log.failures.push(String(error)),
-    );
-    await delay(100);
-  }
-  session.destroy();
+): void {
+  const fail = (error: unknown) => log.failures.push(String(error));
+  const session = connect(origin).on("error", fail);
+  stage.onClose(() => void session.destroy());
+  stage.load({ pauseMs: 100 }, () =>
+    callOnce(session, framework).then((role) => log.answers.push(role), fail),
+  );
 }
 
 async function callOnce(

@@ -57,9 +57,7 @@ export class FrameworkMigration {
         "the import lost the weight or the metadata",
       );
     await this.#register(moved.port);
-    const calling = new AbortController();
-    stage.onClose(() => void calling.abort());
-    void callThroughAgent(agentOrigin, framework, this.logs[1], calling.signal);
+    callThroughAgent(stage, agentOrigin, framework, this.logs[1]);
     await this.#reachBoth();
     for (const pattern of framework.sees)
       await waitUntil(`${framework.name} sees ${pattern}`, () =>

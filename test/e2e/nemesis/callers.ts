@@ -66,7 +66,8 @@ export function startCallers(mesh: NemesisMesh): Promise<Caller[]> {
 
 /** Sends an open-loop load at a fixed rate until the run ends. */
 export function sendLoad({ recorder }: NemesisMesh, { name, origin, domain }: Caller): void {
-  const send = async (service: string) => {
+  recorder.load(PAUSE_MS, async (turn) => {
+    const service = SERVICE_NAMES[turn % SERVICE_NAMES.length] ?? "";
     const record = await recorder.timed(async () => {
       const headers = { host: `${service}.${domain}` };
       const answer = await httpCall(origin, { headers, timeoutMs: REQUEST_TIMEOUT_MS });
@@ -76,11 +77,6 @@ export function sendLoad({ recorder }: NemesisMesh, { name, origin, domain }: Ca
         : { failure: formatHttpOutcome(answer) };
     });
     if (!recorder.isOver) recorder.history.requests.push({ caller: name, service, ...record });
-  };
-  let turn = 0;
-  recorder.repeat(PAUSE_MS, () => {
-    recorder.background(send(SERVICE_NAMES[turn++ % SERVICE_NAMES.length] ?? ""));
-    return undefined;
   });
 }
 

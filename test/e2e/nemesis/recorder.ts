@@ -1,4 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
+import { LoadLoop, type Send } from "../../support/load/load-loop.ts";
 import type { Stage } from "../harness/stage.ts";
 import { emptyHistory, type TimeSpan } from "./history.ts";
 
@@ -13,6 +14,7 @@ export class HistoryRecorder {
   readonly #startedMs = performance.now();
   readonly #end = new AbortController();
   readonly #errors: unknown[] = [];
+  readonly #loads: LoadLoop[] = [];
 
   constructor(stage: Stage) {
     stage.onClose(() => this.end() as undefined);
@@ -59,6 +61,13 @@ export class HistoryRecorder {
     this.background(loop());
   }
 
+  /** Sends an open-loop load until the run ends. `send` records a failed request itself; if it rejects, the run fails. */
+  load(everyMs: number, send: Send<unknown>): void {
+    const load = new LoadLoop({ everyMs }, send);
+    this.#loads.push(load);
+    if (this.isOver) void load.stop();
+  }
+
   /** Tracks a background task. If the task rejects, the run fails at its end. */
   background(work: Promise<unknown>): void {
     work.catch((error: unknown) => this.#errors.push(error));
@@ -67,9 +76,12 @@ export class HistoryRecorder {
   /** @throws the first error of a background task, because the history is then incomplete */
   assertSound(): void {
     if (this.#errors.length > 0) throw this.#errors[0];
+    const [failure] = this.#loads.flatMap(({ failures }) => failures);
+    if (failure !== undefined) throw new Error(failure);
   }
 
   end(): void {
     this.#end.abort();
+    for (const load of this.#loads) void load.stop();
   }
 }

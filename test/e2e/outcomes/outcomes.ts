@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { LoadLoop } from "../../support/load/load-loop.ts";
 import type { Prometheus } from "../../support/third-party/prometheus.ts";
 import { startAlertPrometheus } from "../alarms/alert-trackers.ts";
 import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
@@ -118,15 +119,16 @@ async function load<Result>(
   forMs: number,
   atEnd?: () => Promise<Result>,
 ): Promise<Result | undefined> {
-  const timer = setInterval(() => {
-    for (const client of clients) void client.next();
-  }, 1_000 / REQUESTS_PER_SECOND);
+  const loop = new LoadLoop({ everyMs: 1_000 / REQUESTS_PER_SECOND }, () =>
+    Promise.all(clients.map((client) => client.next())),
+  );
   const result = await sleep(forMs)
     .then(atEnd)
-    .finally(() => clearInterval(timer));
+    .finally(() => void loop.stop());
   await waitUntil("all requests end", () => clients.every((one) => !one.inFlight), {
     timeoutMs: WAIT_TIMEOUT_MS,
   });
+  await loop.finish();
   return result ?? undefined;
 }
 

@@ -13,11 +13,8 @@ import {
   checkRequestRate,
   LOADED_SERVICE,
   loadFailureLines,
-  POST_BODY_BYTES,
-  POST_SHARE,
   type RunOutcome,
   type RunScale,
-  SERVICE_HOST,
   SLOW_SHARE,
 } from "../harness/scale.ts";
 import { waitUntilServed } from "../harness/served.ts";
@@ -64,15 +61,7 @@ export function runSigtermDeploy(
     await waitUntilKnown(front, running);
     await waitUntilSettled(plane);
     const requestsPerSecond = Math.min(scale.requestsPerSecond, MAX_RATE);
-    const load = new LoadGenerator({
-      targets: [{ name: front.id, origin: front.origin }],
-      requestsPerSecond,
-      postShare: POST_SHARE,
-      slowShare: SLOW_SHARE,
-      bodyBytes: POST_BODY_BYTES,
-      host: SERVICE_HOST,
-    });
-    stage.onClose(() => load.stop() as undefined);
+    const load = new LoadGenerator({ targets: [front], requestsPerSecond, slowShare: SLOW_SHARE });
     const setting = { stage, plane, load, front };
     stage.note(`${requestsPerSecond} requests/s to ${running.length} programs`);
     const leftBehind: string[] = [];

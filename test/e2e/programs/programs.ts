@@ -10,11 +10,8 @@ import {
   checkRequestRate,
   LOADED_SERVICE,
   loadFailureLines,
-  POST_BODY_BYTES,
-  POST_SHARE,
   type RunOutcome,
   type RunScale,
-  SERVICE_HOST,
 } from "../harness/scale.ts";
 import { waitUntilServed } from "../harness/served.ts";
 import { Stage } from "../harness/stage.ts";
@@ -52,14 +49,10 @@ export function runProgramSignalChecks(
     await waitUntilSettled(plane);
     const requestsPerSecond = Math.min(scale.requestsPerSecond, MAX_RATE);
     const load = new LoadGenerator({
-      targets: [{ name: front.id, origin: front.origin }],
+      targets: [front],
       requestsPerSecond,
-      postShare: POST_SHARE,
       slowShare: scale.slowShare,
-      bodyBytes: POST_BODY_BYTES,
-      host: SERVICE_HOST,
     });
-    stage.onClose(() => load.stop() as undefined);
     const serves = async (name: string): Promise<void> => {
       await waitUntilServed(load, [front], [name]);
       await new Promise((resolve) => setTimeout(resolve, STEADY_MS));

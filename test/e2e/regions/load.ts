@@ -33,10 +33,9 @@ export class Load {
   async start(): Promise<void> {
     for (const [i, flow] of this.flows.entries()) {
       let turn = i;
-      this.#recorder.repeat(flow.to === undefined ? PAUSE_MS.local : PAUSE_MS.imported, () => {
+      this.#recorder.load(flow.to === undefined ? PAUSE_MS.local : PAUSE_MS.imported, async () => {
         if (!this.paused.has(this.#callerOf(flow)))
-          void this.send(flow, ++turn % SLOW.every === 0 ? SLOW.holdMs : 0);
-        return undefined;
+          await this.send(flow, ++turn % SLOW.every === 0 ? SLOW.holdMs : 0);
       });
       await delay(PAUSE_MS.imported / this.flows.length);
     }

@@ -38,14 +38,12 @@ export function runRegistryFailover(
     const lists = new ListCheck(consul);
     const origin = await startTraefik(stage, consul);
     const load = new LoadGenerator({
-      targets: [{ name: "traefik", origin }],
+      targets: [{ id: "traefik", origin }],
       host: "orders",
       requestsPerSecond: 100,
-      postShare: 0.2,
       slowShare: 0,
       bodyBytes: 100,
     });
-    stage.onClose(async () => load.stop());
     await lists.expect(HOSTS, steadyMs);
     stage.note("killing the replica that runs the checks");
     await replicas[0]?.kill();

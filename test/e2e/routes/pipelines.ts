@@ -58,8 +58,8 @@ export async function runPipelinesScenario(
           env,
         );
         const ask = () => versionAt(pool, service);
-        const timer = setInterval(ask, REQUEST_EVERY_MS);
-        await live(stage, site, ask, tally).finally(() => clearInterval(timer));
+        const load = stage.load({ everyMs: REQUEST_EVERY_MS }, ask);
+        await live(stage, site, ask, tally).finally(() => void load.stop());
       }),
     );
     return outcome();

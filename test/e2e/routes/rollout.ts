@@ -6,6 +6,7 @@ import {
 } from "../../simulation/simulated-release.ts";
 import { simulateRollouts } from "../../simulation/simulated-rollout.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { LoadLoop } from "../../support/load/load-loop.ts";
 import { startAgent } from "../harness/agents.ts";
 import {
   type Cluster,
@@ -121,10 +122,10 @@ function callerOf(pool: Pool, own: string) {
     return response.body.text();
   };
   async function underLoad<Result>(work: () => Promise<Result>): Promise<Result> {
-    const timer = setInterval(() => {
-      for (let i = 0; i < REQUESTS_A_TURN; i++) ask().catch(() => undefined);
-    }, 20);
-    return work().finally(() => clearInterval(timer));
+    const load = new LoadLoop({ everyMs: 20 }, () =>
+      Promise.all(Array.from({ length: REQUESTS_A_TURN }, () => ask())),
+    );
+    return work().finally(() => void load.stop());
   }
   return { ask, underLoad };
 }

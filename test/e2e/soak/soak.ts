@@ -21,7 +21,6 @@ import {
   loadFailureLines,
   type RunOutcome,
   type RunScale,
-  SERVICE_HOST,
 } from "../harness/scale.ts";
 import { type Program, type SpawnedProgram, Stage } from "../harness/stage.ts";
 
@@ -55,11 +54,13 @@ export function runSoakScenario(scale: RunScale, say: (line: string) => void): P
       await startAgent(stage, { ...common, id: "sidecar" }),
     ];
     await waitUntilSettled(plane);
-    const targets = agents.map(({ id, origin }) => ({ name: id, origin }));
-    const shape = { postShare: 0.2, slowShare: 0, bodyBytes: 100, host: SERVICE_HOST };
     const requestsPerSecond = scale.isSmall ? scale.requestsPerSecond : 200;
-    const load = new LoadGenerator({ targets, requestsPerSecond, ...shape });
-    stage.onClose(() => load.stop() as undefined);
+    const load = new LoadGenerator({
+      targets: agents,
+      requestsPerSecond,
+      slowShare: 0,
+      bodyBytes: 100,
+    });
     const previews = new Previews(stage, scale, plane, agents, nginx.port);
     const half = async (): Promise<void> => {
       for (let round = 0; round < rounds / 2; round++) await previews.round();

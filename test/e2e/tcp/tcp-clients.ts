@@ -1,7 +1,14 @@
 import { execFile } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { WebSocket } from "ws";
-import type { SessionResult } from "./sessions.ts";
+
+/** The result of one client session: a few requests on one or several connections. */
+export interface SessionResult {
+  readonly requests: number;
+  readonly failed: number;
+  /** The error message, if any request failed. */
+  readonly error: string;
+}
 
 /** The transactions per session. A paced session takes a second, so that every drain has sessions in progress. */
 const TRANSACTIONS = { full: 40, small: 20 };

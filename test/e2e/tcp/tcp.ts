@@ -14,8 +14,7 @@ import { type DrainStats, drainAndKill, type KillableInstance } from "../harness
 import { type RegistrableProcess, Registrar } from "../harness/registrar.ts";
 import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
-import { SessionLoad } from "./sessions.ts";
-import { pgbenchSession, webSocketSession } from "./tcp-clients.ts";
+import { pgbenchSession, type SessionResult, webSocketSession } from "./tcp-clients.ts";
 
 /** The number of concurrent clients of each kind. */
 const CLIENTS = 2;
@@ -58,7 +57,7 @@ export function runTcpScenario(scale: RunScale, say: (line: string) => void): Pr
       () => pgbenchSession(databases.pgbench, port, false, scale.isSmall),
       () => webSocketSession(agent.origin, "chat.weir"),
     ];
-    const sessions = new SessionLoad(Array.from({ length: CLIENTS }, () => clients).flat());
+    const loads = clients.map((client) => stage.load({ pauseMs: 0, lanes: CLIENTS }, client));
     const drains: DrainStats[] = [];
     for (let number = 0; number < count; number++) {
       for (const fleet of fleets) {
@@ -66,8 +65,8 @@ export function runTcpScenario(scale: RunScale, say: (line: string) => void): Pr
         if (old !== undefined) drains.push(await replace({ stage, plane, agent, fleet }, old));
       }
     }
-    await sessions.finish();
-    return summarise(sessions, drains);
+    const sessions = await Promise.all(loads.map((load) => load.finish()));
+    return summarise(sessions.flat(), drains);
   });
 }
 
@@ -132,15 +131,13 @@ async function startChat(name: string): Promise<Instance> {
   return { name, port, pid: process.pid, kill };
 }
 
-function summarise(
-  { requests, failed, errors }: SessionLoad,
-  drains: readonly DrainStats[],
-): RunOutcome {
+function summarise(sessions: readonly SessionResult[], drains: readonly DrainStats[]): RunOutcome {
   const figures = {
-    requests,
-    failed,
+    requests: sessions.reduce((sum, { requests }) => sum + requests, 0),
+    failed: sessions.reduce((sum, { failed }) => sum + failed, 0),
     replaced: drains.length,
     drain_wait_ms_max: Math.round(Math.max(...drains.map(({ waitedMs }) => waitedMs))),
   };
+  const errors = sessions.flatMap(({ failed, error }) => (failed > 0 ? error : []));
   return buildRunOutcome("tcp", figures, errors.slice(0, 10));
 }

@@ -42,7 +42,7 @@ export async function runPlainUpgrade(
 ): Promise<RunOutcome> {
   const fleet = await startFleet(stage, earlier);
   const { ledger, replicas, agents } = fleet;
-  const finish = startLoad(stage, scale, agents);
+  const finish = startLoad(scale, agents);
   // Using the same order in both directions tests each release's agents against the other release's replicas.
   const order = upgradeOrderOf(scale, replicas, agents);
   const shortfalls: string[] = [];

@@ -38,7 +38,7 @@ export async function runSecuredUpgrade(
   await ledger.begin();
   await spread(ledger);
   stage.note("a strict cluster runs the earlier release, with a rollout");
-  const finish = startLoad(stage, scale, callers);
+  const finish = startLoad(scale, callers);
   const churn = scale.isSmall ? undefined : await startChurn(fleet, ledger);
   // Interleaves callers and servers, so that each release's callers are tested against the other release's servers.
   const agents = callers.flatMap((caller, at) => [caller, ...servers.slice(at, at + 1)]);

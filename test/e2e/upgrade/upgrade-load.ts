@@ -5,14 +5,10 @@ import {
   buildRunOutcome,
   checkRequestRate,
   loadFailureLines,
-  POST_BODY_BYTES,
-  POST_SHARE,
   type RunOutcome,
   type RunScale,
-  SERVICE_HOST,
   SLOW_SHARE,
 } from "../harness/scale.ts";
-import type { Stage } from "../harness/stage.ts";
 import type { UpgradedAgent } from "./upgrade-processes.ts";
 
 /** The request rate limit, because the instances and the checks share this process. */
@@ -26,20 +22,11 @@ interface Losses {
 
 /** Starts a load through the agents. @returns a function that stops the load and builds the run's result */
 export function startLoad(
-  stage: Stage,
   scale: RunScale,
   agents: readonly UpgradedAgent[],
 ): (losses: Losses, shortfalls: readonly string[]) => Promise<RunOutcome> {
   const requestsPerSecond = Math.min(scale.requestsPerSecond, MAX_REQUESTS_PER_SECOND);
-  const load = new LoadGenerator({
-    targets: agents.map(({ id, origin }) => ({ name: id, origin })),
-    requestsPerSecond,
-    postShare: POST_SHARE,
-    slowShare: SLOW_SHARE,
-    bodyBytes: POST_BODY_BYTES,
-    host: SERVICE_HOST,
-  });
-  stage.onClose(() => void load.stop());
+  const load = new LoadGenerator({ targets: agents, requestsPerSecond, slowShare: SLOW_SHARE });
   return async ({ lost, size }, shortfalls) => {
     const report = await load.finish();
     const resets = kernelResets(report.failures, agents);

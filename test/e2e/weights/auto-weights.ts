@@ -61,7 +61,7 @@ export async function runAutoWeights(
     );
   }
   const load = new OpenLoopLoad(origin, UTILISATION * capacity);
-  stage.onClose(() => load.finish());
+  stage.onClose(() => load.stop());
   const startedAtMs = performance.now();
   await delay(WINDOW_MS);
   await runWeirOnCluster(stage, cluster, ["apply", "-f", file]);
@@ -71,7 +71,7 @@ export async function runAutoWeights(
   const steady = await sample(cluster.replicas, STEADY_MS);
   const afterLoss = await loseReplicas(stage, cluster, steady.at(-1) ?? []);
   const endedAtMs = performance.now();
-  await load.finish();
+  await load.stop();
 
   const staticMs = load.p99Ms(startedAtMs, startedAtMs + WINDOW_MS);
   const autoMs = load.p99Ms(settledAtMs - WINDOW_MS, settledAtMs);
@@ -90,7 +90,7 @@ export async function runAutoWeights(
     !(swing <= MAX_SWING) && "a weight swung by more than a fifth",
     afterLoss.changed > 0 && "the loss of a replica changed weights",
   ].filter((line) => line !== false);
-  return { requests: load.requests, failures: load.failures, figures, shortfalls };
+  return { requests: load.sentCount, failures: load.failures, figures, shortfalls };
 }
 
 async function slowOneLosesWeight(
@@ -98,7 +98,7 @@ async function slowOneLosesWeight(
   cluster: Cluster,
   load: OpenLoopLoad,
 ): Promise<WeightsPartResult> {
-  stage.onClose(() => load.finish());
+  stage.onClose(() => load.stop());
   const slowWeight = await waitUntil(
     "every replica halves the slow one's weight",
     async () => {
@@ -108,8 +108,8 @@ async function slowOneLosesWeight(
     },
     { timeoutMs: 180_000 },
   );
-  await load.finish();
-  const { requests, failures } = load;
+  await load.stop();
+  const { sentCount: requests, failures } = load;
   return { requests, failures, figures: { slow_weight: slowWeight }, shortfalls: [] };
 }
 

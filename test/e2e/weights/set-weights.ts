@@ -3,6 +3,7 @@ import { Protocol } from "../../../src/gen/weir/v1/types.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { LoadGenerator } from "../../support/load/load.ts";
+import { LoadLoop } from "../../support/load/load-loop.ts";
 import { startHaproxy } from "../haproxy/haproxy.ts";
 import { startAgent } from "../harness/agents.ts";
 import type { Cluster, Replica } from "../harness/cluster.ts";
@@ -11,7 +12,7 @@ import { startGrpcInstance } from "../harness/grpc-instances.ts";
 import { installPythonPrograms } from "../harness/grpc-programs.ts";
 import { measureWithRetries } from "../harness/measure.ts";
 import { Registrar } from "../harness/registrar.ts";
-import { LOADED_SERVICE, loadFailureLines, type RunScale, SERVICE_HOST } from "../harness/scale.ts";
+import { LOADED_SERVICE, loadFailureLines, type RunScale } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { startEnvoy, startXdsClients } from "../harness/xds-clients.ts";
 import { runWeirOnCluster, type WeightsPartResult } from "./part.ts";
@@ -50,9 +51,7 @@ export async function runManualWeights(
   await startInstances(stage, first);
   const targets = await startProxies(stage, second, third);
   const [caller] = (await startXdsClients(stage, third, GRPC_SERVICE, ["python"])) as [GrpcCaller];
-  const shape = { postShare: 0.2, slowShare: 0, bodyBytes: 100, host: SERVICE_HOST };
-  const load = new LoadGenerator({ targets, requestsPerSecond, ...shape });
-  stage.onClose(() => load.stop() as undefined);
+  const load = new LoadGenerator({ targets, requestsPerSecond, slowShare: 0, bodyBytes: 100 });
   const calls = keepCalling(caller);
   const count = async (): Promise<Counts> => {
     const { served } = await load.report();
@@ -108,26 +107,19 @@ async function startProxies(stage: Stage, one: Replica, other: Replica) {
   for (const origin of [`http://${listen}`, haproxy])
     await waitUntil(`${origin} answers`, async () => (await fetch(origin)).ok);
   const origins = [agent.origin, `http://${listen}`, haproxy];
-  return origins.map((origin, i) => ({ name: CLIENTS[i] ?? "", origin }));
+  return origins.map((origin, i) => ({ id: CLIENTS[i] ?? "", origin }));
 }
 
 function keepCalling(caller: GrpcCaller) {
   const counts: Counts = new Map();
   const failures: string[] = [];
-  let isOver = false;
-  const calling = (async () => {
-    while (!isOver) {
-      const [report] = await Promise.all([caller.equal(100), delay(200)]);
-      failures.push(...report.failures);
-      for (const [name, count] of Object.entries(report.answered))
-        counts.set(`grpcio ${name}`, (counts.get(`grpcio ${name}`) ?? 0) + count);
-    }
-  })();
-  const finish = (): Promise<void> => {
-    isOver = true;
-    return calling;
-  };
-  return { counts, failures, finish };
+  const load = new LoadLoop({ pauseMs: 0 }, async () => {
+    const [report] = await Promise.all([caller.equal(100), delay(200)]);
+    failures.push(...report.failures);
+    for (const [name, count] of Object.entries(report.answered))
+      counts.set(`grpcio ${name}`, (counts.get(`grpcio ${name}`) ?? 0) + count);
+  });
+  return { counts, failures, finish: () => load.finish() };
 }
 
 /** @returns each client's largest relative error in traffic share; a request to an instance of weight 0 counts as 1 */

@@ -89,8 +89,10 @@ export class LoadLoop<Answer = unknown> {
 
   async #runLane({ pauseMs }: Lanes): Promise<void> {
     while (!this.#isStopped) {
+      const failedCount = this.failures.length;
       await this.#request();
-      if (pauseMs > 0) await delay(pauseMs);
+      // Without a timer, a `send` that rejects at once would block the process.
+      if (pauseMs > 0 || this.failures.length > failedCount) await delay(pauseMs);
     }
   }
 

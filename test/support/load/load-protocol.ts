@@ -2,7 +2,7 @@
 
 /** An agent that receives a share of the load. */
 export interface LoadTarget {
-  readonly name: string;
+  readonly id: string;
   /** The agent's origin: `http://127.0.0.1:PORT`. */
   readonly origin: string;
 }
@@ -11,14 +11,12 @@ export interface LoadOptions {
   readonly targets: readonly LoadTarget[];
   /** The total rate. Each request is sent on schedule, even if earlier requests are still in flight. */
   readonly requestsPerSecond: number;
-  /** Share of POSTs with a body, 0..1. */
-  readonly postShare: number;
   /** Share of requests for `/slow`, which takes two seconds, 0..1. */
   readonly slowShare: number;
-  /** Body size of each POST. */
-  readonly bodyBytes: number;
-  /** The `host` header. */
-  readonly host: string;
+  /** The body size of each POST, which is every fifth request. Default: 1,024. */
+  readonly bodyBytes?: number;
+  /** The `host` header. Default: `orders.weir`. */
+  readonly host?: string;
 }
 
 /**

@@ -1,6 +1,8 @@
 /** The load generator's process. It sends requests at a fixed rate over keep-alive connections. */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { Pool } from "undici";
+import { LoadLoop } from "./load-loop.ts";
 import type {
   InstanceResponses,
   LoadCommand,
@@ -11,9 +13,6 @@ import type {
   LoadTestReport,
 } from "./load-protocol.ts";
 
-/** The send interval: short enough for an even rate, long enough to leave time for handling responses. */
-const TICK_MS = 4;
-
 /** The pool size per target. Further requests are queued, and their wait counts as latency. */
 const CONNECTIONS = 64;
 
@@ -22,6 +21,8 @@ const ANSWER_TIMEOUT_MS = 20_000;
 
 /** The number of failures recorded in detail. Further failures are only counted. */
 const MAX_FAILURES_KEPT = 200;
+
+const POST_SHARE = 0.2;
 
 /** The test nginx responds to `FAST_PATH` immediately, and to `SLOW_PATH` after two seconds. */
 const FAST_PATH = "/";
@@ -44,30 +45,27 @@ interface Outcome {
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 class Generator {
-  readonly #options: LoadOptions;
+  readonly #host: string;
   readonly #targets: Target[];
   readonly #body: Buffer;
   readonly #startedAtMs = Date.now();
   readonly #latencies = new Uint32Array(ANSWER_TIMEOUT_MS * LATENCY_STEPS_PER_MS + 1);
   readonly #failures: LoadFailure[] = [];
   readonly #served = new Map<string, Mutable<InstanceResponses>>();
-  readonly #timer: NodeJS.Timeout;
+  readonly #loop: LoadLoop<void>;
   #stoppedAtMs: number | undefined;
-  #scheduled = 0;
   #requests = 0;
   #posts = 0;
-  readonly #isPost: () => boolean;
+  readonly #isPost = every(POST_SHARE);
   readonly #isSlow: () => boolean;
   #failed = 0;
   #failedGets = 0;
   #refused = 0;
-  #inFlight = 0;
 
-  constructor(options: LoadOptions) {
-    this.#options = options;
-    this.#isPost = every(options.postShare);
+  constructor({ host = "orders.weir", bodyBytes = 1_024, ...options }: LoadOptions) {
+    this.#host = host;
     this.#isSlow = every(options.slowShare);
-    this.#body = Buffer.alloc(options.bodyBytes, "x");
+    this.#body = Buffer.alloc(bodyBytes, "x");
     this.#targets = options.targets.map((target) => ({
       ...target,
       mode: "on",
@@ -77,18 +75,18 @@ class Generator {
         bodyTimeout: ANSWER_TIMEOUT_MS,
       }),
     }));
-    this.#timer = setInterval(() => this.#tick(), TICK_MS);
+    this.#loop = new LoadLoop({ perSecond: options.requestsPerSecond }, (turn) =>
+      this.#send(turn).catch(crash),
+    );
   }
 
-  setMode(name: string, mode: LoadTargetMode): void {
-    for (const target of this.#targets) if (target.name === name) target.mode = mode;
+  setMode(id: string, mode: LoadTargetMode): void {
+    for (const target of this.#targets) if (target.id === id) target.mode = mode;
   }
 
   async finish(): Promise<LoadTestReport> {
-    clearInterval(this.#timer);
     this.#stoppedAtMs = Date.now();
-    const deadlineMs = Date.now() + ANSWER_TIMEOUT_MS;
-    while (this.#inFlight > 0 && Date.now() < deadlineMs) await delay(TICK_MS);
+    await Promise.race([this.#loop.stop(), delay(ANSWER_TIMEOUT_MS)]);
     return this.report();
   }
 
@@ -99,7 +97,7 @@ class Generator {
       failed: this.#failed,
       failedGets: this.#failedGets,
       refusedWhileRestarting: this.#refused,
-      inFlight: this.#inFlight,
+      inFlight: this.#loop.inFlight,
       seconds: ((this.#stoppedAtMs ?? Date.now()) - this.#startedAtMs) / 1_000,
       latencyMs: { p50: this.#latency(0.5), p99: this.#latency(0.99), max: this.#latency(1) },
       failures: this.#failures,
@@ -107,23 +105,14 @@ class Generator {
     };
   }
 
-  #tick(): void {
-    const elapsedMs = Date.now() - this.#startedAtMs;
-    const due = Math.floor((elapsedMs * this.#options.requestsPerSecond) / 1_000);
-    for (; this.#scheduled < due; this.#scheduled++) {
-      const target = this.#targets[this.#scheduled % this.#targets.length];
-      if (target === undefined || target.mode === "off") continue;
-      const method = this.#isPost() ? "POST" : "GET";
-      this.#send(target, method, this.#isSlow() ? SLOW_PATH : FAST_PATH).catch(crash);
-    }
-  }
-
-  async #send(target: Target, method: "GET" | "POST", path: string): Promise<void> {
+  async #send(turn: number): Promise<void> {
+    const target = this.#targets[turn % this.#targets.length];
+    if (target === undefined || target.mode === "off") return;
+    const method = this.#isPost() ? "POST" : "GET";
+    const path = this.#isSlow() ? SLOW_PATH : FAST_PATH;
     const startMs = Date.now();
     const startedAt = performance.now();
-    this.#inFlight++;
     const outcome = await this.#exchange(target, method, path);
-    this.#inFlight--;
     // Check the target's mode when the result arrives, because a restart may refuse a request that was sent earlier.
     if (outcome.error === "ECONNREFUSED" && target.mode !== "on") {
       this.#refused++;
@@ -132,12 +121,12 @@ class Generator {
     this.#requests++;
     if (method === "POST") this.#posts++;
     if (path === FAST_PATH) this.#countLatency(performance.now() - startedAt);
-    if (outcome.instance !== "") this.#countServed(target.name, outcome.instance, startMs);
+    if (outcome.instance !== "") this.#countServed(target.id, outcome.instance, startMs);
     if (outcome.error === "") return;
     this.#failed++;
     if (method === "GET") this.#failedGets++;
     if (this.#failures.length < MAX_FAILURES_KEPT) {
-      this.#failures.push({ startMs, endMs: Date.now(), target: target.name, method, ...outcome });
+      this.#failures.push({ startMs, endMs: Date.now(), target: target.id, method, ...outcome });
     }
   }
 
@@ -147,7 +136,7 @@ class Generator {
       const answer = await target.pool.request({
         path,
         method,
-        headers: { host: this.#options.host },
+        headers: { host: this.#host },
         body: method === "POST" ? this.#body : null,
       });
       outcome.status = answer.statusCode;

@@ -9,7 +9,7 @@ import type {
   LoadTestReport,
 } from "./load-protocol.ts";
 
-/** A steady load from a separate process, so that no other work delays its timers. */
+/** A steady load from a separate process, so that no other work delays its timers. The current fixture stops it. */
 export class LoadGenerator {
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, (report: LoadTestReport) => void>();
@@ -29,7 +29,9 @@ export class LoadGenerator {
     this.#child.once("exit", (code, signal) => {
       this.#exit = `the load generator ended with ${signal ?? code}`;
     });
-    this.#send({ type: "start", options });
+    Fixture.current.defer(() => this.stop());
+    const targets = options.targets.map(({ id, origin }) => ({ id, origin }));
+    this.#send({ type: "start", options: { ...options, targets } });
   }
 
   setMode(target: string, mode: LoadTargetMode): void {

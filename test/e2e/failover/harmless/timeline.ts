@@ -52,8 +52,7 @@ export async function runHarmlessScenario(
   await waitUntil(`both loads reach the primary of ${scenario.service}`, async () =>
     (await sendBoth()).every(({ name }) => name === "primary"),
   );
-  const sent: ReturnType<typeof sendBoth>[] = [];
-  const timer = setInterval(() => sent.push(sendBoth()), 1_000 / scenario.perSecond);
+  const load = stage.load({ everyMs: 1_000 / scenario.perSecond }, sendBoth);
   const random = seededRandom(scenario.seed);
   try {
     for (let round = 0; round < rounds; round++) {
@@ -62,9 +61,9 @@ export async function runHarmlessScenario(
       await Promise.all([disturbed, delay(ROUND_MS)]);
     }
   } finally {
-    clearInterval(timer);
+    void load.stop();
   }
-  const pairs = (await Promise.all(sent)).filter(([, direct]) => !direct?.isCloseCall);
+  const pairs = (await load.finish()).filter(([, direct]) => !direct?.isCloseCall);
   const [own = 0, baseline = 0] = senders.map(
     (_, i) => pairs.filter((pair) => pair[i]?.name === undefined).length,
   );
