@@ -16,7 +16,7 @@ import {
 /** Above this clock skew, the replicas' logs show events in the wrong order. */
 const CLOCK_WARNING_MS = 1_000;
 
-/** Above this clock skew, the records of the replica that is ahead are rejected. */
+/** Above this clock skew, replicas no longer adopt each other's timestamps. */
 const CLOCK_ERROR_MS = 5_000;
 
 /** The replication lag, in changes, that triggers a warning. It exceeds the changes of one busy second. */
@@ -162,7 +162,7 @@ export const CLUSTER_RULES: readonly DiagnosisRule[] = [
     id: "member-clock",
     severity: "warning",
     title: "The clocks of two replicas differ by more than 1 s (error: 5 s)",
-    why: "Logs show events in the wrong order. If a replica's clock is more than 5 s ahead, the other replicas delay its changes by 10 s.",
+    why: "Logs show events in the wrong order. While replicas are partitioned, an older process can win an instance id from a newer one.",
     alarm: { forMs: 300_000 },
     find: ofCluster(({ members }) => {
       const clocks = members.filter(isLive).sort((a, b) => a.clockOffsetMs - b.clockOffsetMs);
@@ -181,21 +181,6 @@ export const CLUSTER_RULES: readonly DiagnosisRule[] = [
         fix: "timedatectl set-ntp true    # on both machines. `chronyc tracking` shows which clock is wrong",
       }));
     }),
-  },
-  {
-    id: "member-refused",
-    severity: "error",
-    title:
-      "Registry records from a replica are rejected because their timestamps are in the future",
-    why: "The instances in the rejected records are unknown to this replica and its agents.",
-    find: ofOthers(({ quarantinedCount, address }) =>
-      quarantinedCount === 0
-        ? undefined
-        : {
-            what: `The checked replica rejected ${quarantinedCount} records from this peer.`,
-            fix: `timedatectl set-ntp true    # on the machine of ${address || "that replica"}; then restart the server there`,
-          },
-    ),
   },
   {
     id: "member-version-skew",

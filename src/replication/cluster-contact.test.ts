@@ -13,9 +13,10 @@ const SINK = { notice() {}, drain() {}, end() {} };
 
 async function three() {
   const cluster = new FakeCluster();
-  const [one, two] = [cluster.replica("one"), cluster.replica("two"), cluster.replica("three")];
+  const [one, two] = [cluster.replica("one"), cluster.replica("two")];
+  const third = cluster.replica("three");
   await cluster.pass(10_000, 100);
-  return { cluster, network: cluster.network, one, two };
+  return { cluster, network: cluster.network, one, two, third };
 }
 
 function attach({ replica }: ControlPlane) {
@@ -207,42 +208,52 @@ test("an instance registered under a clock that runs ahead can still be replaced
   const { cluster, one, two } = await three();
   one.replica.registry.hlc.advance(1_024 * Math.floor(cluster.clock.wallMs() + 3_600_000));
   const isAnnounced = attach(one);
-  await cluster.pass(5_000, 100);
-  expect(isAnnounced()).toEqual([false, false]);
-  await cluster.pass(8_000, 100);
+  await cluster.pass(2_000, 100);
   expect([isAnnounced(), two.replica.registry.instanceCount]).toEqual([[true, true], 1]);
   two.replica.register(aRegisterInput({ id: "a", registrationId: "next" as RegistrationId }));
   one.replica.register(aRegisterInput({ id: "b" }));
   await cluster.pass(500);
-  const ids = ({ replica }: ControlPlane) =>
-    ["a", "b"].map(
-      (id) =>
-        replica.registry.find({ ...aLeaseKey(id), registrationId: "" })?.instance.registrationId,
-    );
+  const ids = (plane: ControlPlane) => ["a", "b"].map((id) => listedProcess(plane, id));
   expect([ids(one), ids(two)]).toEqual([
     ["next", "r1"],
     ["next", "r1"],
   ]);
 });
 
-/** Registers a process that supersedes the one of `attach`. Other replicas hold it back for 10 s. */
+/** Registers a process that supersedes the one of `attach`, and is dated an hour ahead. */
 function registerFutureSuccessor({ clock }: FakeCluster, { replica }: ControlPlane): void {
   replica.registry.hlc.advance(1_024 * Math.floor(clock.wallMs() + 3_600_000));
   replica.register(aRegisterInput({ id: "a", registrationId: "next" as RegistrationId }));
 }
 
-test("a process does not count as replicated while its replica holds back its successor", async () => {
-  const { cluster, one, two } = await three();
-  // In its first minute, a replica confirms nothing while it holds back any entry.
-  await cluster.pass(60_000, 500);
+async function passUntil(cluster: FakeCluster, isDone: () => boolean): Promise<void> {
+  for (let passedMs = 0; passedMs < 8_000 && !isDone(); passedMs += 50) await cluster.pass(50, 50);
+  expect(isDone()).toBe(true);
+}
+
+function listedProcess({ replica }: ControlPlane, id = "a"): string | undefined {
+  return replica.registry.find({ ...aLeaseKey(id), registrationId: "" })?.instance.registrationId;
+}
+
+test("a future-dated successor replaces a process at every replica before that process counts as replicated", async () => {
+  const { cluster, one, two, third } = await three();
   registerFutureSuccessor(cluster, two);
   const isAnnounced = attach(one);
-  await cluster.pass(5_000, 100);
-  expect(isAnnounced()).toEqual([false, false]);
+  expect([listedProcess(one), isAnnounced()]).toEqual(["r1", [false, false]]);
+  await passUntil(cluster, () => isAnnounced().includes(true));
+  expect([one, two, third].map((plane) => listedProcess(plane))).toEqual(["next", "next", "next"]);
 });
 
-test("a replica that holds back part of a peer's list confirms no change of a third replica", async () => {
-  const { cluster, network, one, two } = await three();
+test("a new replica lists a future-dated instance when it reports that it is in sync", async () => {
+  const { cluster, two } = await three();
+  registerFutureSuccessor(cluster, two);
+  const four = cluster.replica("four");
+  await passUntil(cluster, () => four.admin.cluster()?.isSynced === true);
+  expect(listedProcess(four)).toBe("next");
+});
+
+test("a replica that gets a future-dated successor in a peer's list has applied it when it confirms the former process", async () => {
+  const { cluster, network, one, two, third } = await three();
   cluster.replica("four");
   await cluster.pass(30_000, 500);
   network.cut(["one", "two", "four"], ["three"]);
@@ -253,6 +264,6 @@ test("a replica that holds back part of a peer's list confirms no change of a th
   network.cut(["two"], ["one", "four"]);
   network.cut(["one", "four"], ["three"]);
   registerFutureSuccessor(cluster, two);
-  await cluster.pass(8_000, 100);
-  expect(isAnnounced()).toEqual([false, false]);
+  await passUntil(cluster, () => isAnnounced().includes(true));
+  expect(listedProcess(third)).toBe("next");
 });

@@ -5,7 +5,6 @@ import type { ClusterMembers } from "./cluster-members.ts";
 import { SUSPECT_AFTER_MS } from "./core/membership.ts";
 import type { ReceivedPosition } from "./core/messages.ts";
 import type { MemberView } from "./core/tracked-replica.ts";
-import type { IncomingStateMerger } from "./incoming-states.ts";
 import type { MissingReplica, MissingReplicas } from "./missing-replicas.ts";
 import type { OwnChangePublisher } from "./own-changes.ts";
 
@@ -25,7 +24,6 @@ export interface ClusterContactOptions {
   readonly clock: Clock;
   readonly members: ClusterMembers;
   readonly own: OwnChangePublisher;
-  readonly incoming: Pick<IncomingStateMerger, "contestsOwn">;
   /** Whether this replica has all records of the reachable replicas. */
   readonly isSynced: () => boolean;
   readonly missing: MissingReplicas;
@@ -156,10 +154,9 @@ export class ClusterContact implements PeerContact {
 
   /** Advances `#sharedUntilMs`. @returns whether the peers have received every local change */
   #share(): boolean {
-    const { clock, members, own, incoming, isSynced } = this.#options;
+    const { clock, members, own, isSynced } = this.#options;
     const nowMs = clock.nowMs();
     if (this.isCutOff || !isSynced() || members.membership.isUnheard(nowMs)) return false;
-    if (incoming.contestsOwn) return false;
     const others = members.membership.members(nowMs);
     if (nowMs - this.#startedAtMs < DISCONNECT_GRACE_MS && this.#mayNotKnowAll(others))
       return false;

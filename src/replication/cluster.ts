@@ -46,9 +46,6 @@ export const WAIT_FOR_BUS_MS = 10_000;
 /** How long startup waits for peers. All replicas may be cut off, and an incomplete list is better than none. */
 const WAIT_FOR_PEERS_MS = 30_000;
 
-/** How long startup waits for records dated in the future. Real clock errors are below this limit, or are hours. */
-const WAIT_FOR_CLOCKS_MS = 60_000;
-
 /** How long to listen for another process with this replica's id: three heartbeats. */
 const TWIN_HEARD_WITHIN_MS = 3 * HEARTBEAT_MS;
 
@@ -173,8 +170,7 @@ export class Cluster {
     });
     const { missing, replicator } = this;
     const heard = { members, missing, hasWitness: options.leadership !== undefined };
-    const { own, incoming } = replicator;
-    this.contact = new ClusterContact({ ...heard, clock, own, incoming, isSynced });
+    this.contact = new ClusterContact({ ...heard, clock, own: replicator.own, isSynced });
     this.#orphans = options.prober && this.#orphanManager(options.prober);
     this.view = new ClusterViews({
       ...options,
@@ -265,9 +261,7 @@ export class Cluster {
     const { isConnected, sinceMs } = this.#options.bus.state;
     const nowMs = this.#context.clock.nowMs();
     if (!isConnected) return nowMs - this.#startedAtMs >= WAIT_FOR_BUS_MS;
-    if (nowMs - sinceMs < HEARD_WITHIN_MS || !this.replicator.isSynced) return false;
-    const isAllTaken = this.replicator.incoming.earlyCount === 0;
-    return isAllTaken || nowMs - this.#startedAtMs >= WAIT_FOR_CLOCKS_MS;
+    return nowMs - sinceMs >= HEARD_WITHIN_MS && this.replicator.isSynced;
   }
 
   /**

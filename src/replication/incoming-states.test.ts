@@ -8,66 +8,48 @@ import { IncomingStateMerger } from "./incoming-states.ts";
 
 const { service, instanceId: id } = aLeaseKey("a");
 
+const HOUR_MS = 3_600_000;
+
 function aMerger() {
   const [clock, registry] = [new FakeClock(), aRegistry()];
-  const firstHlc = hlcAt(clock.wallMs() + 3_600_000);
-  /** An entry whose process is owned by `owner`, and dated an hour ahead. */
-  const futureEntry = (revision: number) => ({
-    service,
-    id,
-    state: [aProcessState({ id: "a" }, { owner: "owner", firstHlc, revision })],
-  });
   const merger = new IncomingStateMerger(
     registry,
     clock,
     () => true,
     () => {},
   );
-  return { clock, registry, merger, futureEntry };
+  const receive = (process: string, owner: string, firstHlc: number, revision = 0): void => {
+    const instance = { id: "a", registrationId: process as RegistrationId };
+    const state = [aProcessState(instance, { owner, firstHlc, revision })];
+    merger.merge({ service, id, state }, "sender");
+  };
+  const counts = () => ["owner", "other", "sender"].map((one) => merger.futureDatedCount(one));
+  return { clock, registry, receive, counts };
 }
 
-test("a future-dated entry holds back the changes of its sender as well as those of its owner", () => {
-  const { clock, merger, futureEntry } = aMerger();
-  const heldBack = () => ["owner", "sender", "other"].filter((one) => merger.holdsBack(one));
-  merger.merge(futureEntry(0), "sender");
-  expect(heldBack()).toEqual(["owner", "sender"]);
-  clock.advance(10_000);
-  merger.retry();
-  expect(heldBack()).toEqual([]);
+test("a future-dated process is applied at once, and does not move this replica's clock", () => {
+  const { clock, registry, receive } = aMerger();
+  receive("first", "owner", hlcAt(clock.wallMs() + HOUR_MS));
+  expect(registry.stateOf(service, id)[0]?.registrationId).toBe("first");
+  expect(registry.hlc.last).toBeLessThanOrEqual(hlcAt(clock.wallMs()));
 });
 
-test("a future-dated entry of a load holds back the changes of every replica", () => {
-  const { clock, merger, futureEntry } = aMerger();
-  merger.merge(futureEntry(0), "sender", true);
-  merger.merge(futureEntry(1), "owner");
-  expect(merger.holdsBack("other")).toBe(true);
-  clock.advance(10_000);
-  merger.retry();
-  expect(merger.holdsBack("other")).toBe(false);
+test("each future-dated process counts once for its owner, and the count never falls", () => {
+  const { clock, receive, counts } = aMerger();
+  const firstHlc = hlcAt(clock.wallMs() + HOUR_MS);
+  receive("first", "owner", firstHlc);
+  receive("first", "owner", firstHlc, 1);
+  expect(counts()).toEqual([1, 0, 0]);
+  clock.advance(2 * HOUR_MS);
+  receive("second", "owner", hlcAt(clock.wallMs() + HOUR_MS));
+  expect(counts()).toEqual([2, 0, 0]);
 });
 
-test.each([
-  ["us", true],
-  ["them", false],
-])(
-  "a future-dated entry contests only the processes of this replica (owner: %s)",
-  (owner, expected) => {
-    const { clock, registry, merger, futureEntry } = aMerger();
-    const rival = aProcessState({ id: "a", registrationId: "rival" as RegistrationId }, { owner });
-    registry.merge(service, id, [rival], { nowMs: clock.nowMs(), wallMs: clock.wallMs() });
-    merger.merge(futureEntry(0), "owner");
-    expect(merger.contestsOwn).toBe(expected);
-    clock.advance(10_000);
-    merger.retry();
-    expect(merger.contestsOwn).toBe(false);
-  },
-);
-
-test("a change of a known process applies at once, although the process is dated in the future", () => {
-  const { clock, registry, merger, futureEntry } = aMerger();
-  merger.merge(futureEntry(0), "owner");
-  clock.advance(10_000);
-  merger.retry();
-  merger.merge(futureEntry(1), "owner");
-  expect(registry.stateOf(service, id)[0]?.attachment?.revision).toBe(1);
+test("a date within 5 s does not count, nor does a date that a successor inherits", () => {
+  const { clock, receive, counts } = aMerger();
+  const firstHlc = hlcAt(clock.wallMs() + HOUR_MS);
+  receive("first", "other", hlcAt(clock.wallMs() + 5_000));
+  receive("second", "owner", firstHlc);
+  receive("third", "other", firstHlc + 1);
+  expect(counts()).toEqual([1, 0, 0]);
 });

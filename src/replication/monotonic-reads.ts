@@ -7,7 +7,7 @@ const POLL_MS = 20;
 export interface MonotonicReadsOptions {
   readonly clock: Clock;
   readonly selfId: string;
-  readonly replicator: Pick<Replicator, "peers" | "incoming">;
+  readonly replicator: Pick<Replicator, "peers">;
   /** Whether this replica knows every replica that its reachable peers know. */
   readonly isToldOfAll: () => boolean;
   readonly hasResources: (seen: OriginPosition) => boolean;
@@ -47,7 +47,6 @@ export class MonotonicReads {
     if (replicaId === RESOURCES_REPLICA_ID) return hasResources(seen);
     // This replica already has all of its own changes, and its earlier runs will send no more.
     if (replicaId === selfId) return true;
-    if (replicator.incoming.earlyCount > 0) return false;
     const received = replicator.peers.get(replicaId)?.received;
     // An unknown replica is either long gone or not yet reported by any peer.
     if (received === undefined) return isToldOfAll();

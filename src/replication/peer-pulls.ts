@@ -159,7 +159,7 @@ export class PeerPulls {
       const isOld =
         request.want.kind === "missing" && hasEndedBy(entry.state, comparison.endedAfterHlc);
       if (isOld && ours === undefined) continue;
-      if (!incoming.merge(entry, replicaId, comparison.isLoad).isNews) continue;
+      if (!incoming.merge(entry, replicaId).isNews) continue;
       comparison.hasNews = true;
       comparison.isSpreading ||= (ours?.attachment?.owner.replicaId ?? replicaId) !== replicaId;
     }

@@ -179,14 +179,10 @@ export class Replicator {
     return [{ ...origin, sequence: seq }, ...loaded.map(({ received }) => received.position)];
   }
 
-  /**
-   * Returns the log positions that this replica's instance list covers. Omits replicas whose changes are delayed by a
-   * future-dated entry.
-   */
+  /** Returns the log positions that this replica's instance list covers. */
   #listedPositions(): OriginPosition[] {
-    const [own, ...others] = this.positions() as [OriginPosition, ...OriginPosition[]];
-    if (this.#absence.isOpen) return [own];
-    return [own, ...others.filter(({ replicaId }) => !this.incoming.holdsBack(replicaId))];
+    const positions = this.positions();
+    return this.#absence.isOpen ? positions.slice(0, 1) : positions;
   }
 
   /** True when no change from a reachable replica is known to be missing. */
@@ -274,17 +270,15 @@ export class Replicator {
     this.#options.publish();
   }
 
-  /** Retries delayed future-dated entries, and advances comparisons and recovery. Called each second. */
+  /** Advances comparisons and recovery. Called each second. */
   #review(): void {
-    this.incoming.retry();
     this.#server.forgetIdle(this.#options.clock.nowMs());
     for (const peer of this.peers.values()) peer.review(this.#options.clock.nowMs());
     const { clusterClock, publish } = this.#options;
     const time = { nowMs: clusterClock.nowMs(), wallMs: clusterClock.wallMs() };
     const heard = this.#heard().map(({ received }) => received.replicaId);
     for (const id of heard)
-      if (this.peers.get(id)?.isSynced && !this.incoming.holdsBack(id))
-        this.incoming.forgotten.synced(id, time.nowMs);
+      if (this.peers.get(id)?.isSynced) this.incoming.forgotten.synced(id, time.nowMs);
     this.#absence.end(heard, time);
     publish();
   }
@@ -396,9 +390,7 @@ export class Replicator {
     return Array.from(this.peers.values(), (peer) => {
       const { received, heardAtMs } = peer;
       const { replicaId, epoch, sequence } = received.position;
-      // Report position 0 while a future-dated entry delays the peer's changes, because clients cannot see those
-      // changes yet.
-      const seq = received.isLoaded && !this.incoming.holdsBack(replicaId) ? sequence : 0;
+      const seq = received.isLoaded ? sequence : 0;
       const times = { silentMs: nowMs - heardAtMs, echoMs: peer.echoMs(nowMs) };
       return { replicaId, epoch, seq, heardEpoch: epoch, ...times };
     });

@@ -76,7 +76,7 @@ test("`weir members` lists replica and NATS problems", async () => {
     unownedCount: 1,
   });
   await cli.run("members");
-  expect(cli.out).toContain("not settled, isolated, pulling, 2 refused: its clock is ahead");
+  expect(cli.out).toContain("not settled, isolated, pulling, 2 dated in the future");
   expect(cli.out).toContain("cluster weir: not in sync; 1 unreadable message");
   expect(cli.out).toContain("3 instances of dead replicas; 1 taken over by this replica");
   expect(cli.out).toContain("NATS not connected (nats://10.0.0.9:4222) for 3m");

@@ -71,7 +71,7 @@ function notesOf(member: Row): string[] {
   if (isIsolated) notes.push("isolated");
   if (isLeaving) notes.push("leaving");
   if (isPulling) notes.push("pulling");
-  if (quarantinedCount > 0) notes.push(`${quarantinedCount} refused: its clock is ahead`);
+  if (quarantinedCount > 0) notes.push(`${quarantinedCount} dated in the future`);
   return notes;
 }
 

@@ -1,8 +1,7 @@
 /**
  * Returns the cluster's wall clock: the median of all live replicas' clocks. Replicas use it to timestamp registrations
- * and to reject timestamps too far in the future, so that one wrong clock causes no rejections. With an even count, the
- * later middle clock wins: a rejected record would be missing from lists, whereas timestamps only break ties between
- * processes with the same id.
+ * and to detect timestamps too far in the future, so that one wrong clock does not affect the order of processes. With an
+ * even count, the later middle clock wins, so that neither replica's timestamps lie in the other's future.
  * @param offsetsMs the offsets of the other live replicas' wall clocks from the local clock
  */
 export function medianWallMs(ownWallMs: number, offsetsMs: readonly number[]): number {

@@ -1,6 +1,4 @@
 import { Membership } from "../../../src/replication/core/membership.ts";
-import { PullServer } from "../../../src/replication/core/pull-server.ts";
-import { IncomingStateMerger } from "../../../src/replication/incoming-states.ts";
 import { OwnChangePublisher } from "../../../src/replication/own-changes.ts";
 import { type DetectableFault, patchMember } from "../breaks.ts";
 import { patchDuring } from "./scoped-patch.ts";
@@ -26,14 +24,6 @@ export const ANNOUNCEMENT_REGRESSIONS: Readonly<Record<string, DetectableFault>>
     plant: () =>
       patchDuring(OwnChangePublisher.prototype, "restart", () =>
         patchMember(OwnChangePublisher.prototype, "written", () => undefined),
-      ),
-  },
-  /** A list of instances claims to cover the future-dated changes that its replica holds back. */
-  "ready-by-held-back-list": {
-    violation: ANNOUNCED_EARLY,
-    plant: () =>
-      patchDuring(PullServer.prototype, "answer", () =>
-        patchMember(IncomingStateMerger.prototype, "holdsBack", () => false),
       ),
   },
 };

@@ -135,12 +135,6 @@ export const CLUSTER_FAULT_CASES: readonly CheckFaultCase[] = [
     mends: /set-ntp/,
   },
   {
-    id: "member-refused",
-    change: withMember({ quarantinedCount: 3 }),
-    says: /rejected 3 records/,
-    mends: /set-ntp.*10\.0\.0\.2/,
-  },
-  {
     id: "member-version-skew",
     change: withMember({ softwareVersion: "1.10.0" }),
     says: /runs 1\.10\.0, .* runs 1\.0\.0/,

@@ -94,7 +94,7 @@ function copies(text: MetricsBuilder, others: readonly ReplicatedMember[]): void
   );
   text.counter(
     "weir_quarantined_records_total",
-    "Records from the peer that were rejected because their timestamps are too far in the future.",
+    "Registrations of the peer that arrived with a timestamp more than 5 s in the future. They are applied like all others.",
     byPeer(others, ({ quarantinedCount }) => quarantinedCount),
   );
   counter(

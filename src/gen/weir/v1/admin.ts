@@ -490,7 +490,10 @@ export interface Member {
   leaving: boolean;
   /** The number of instances that this replica owns, as seen by the responding replica. */
   instanceCount: number;
-  /** The number of this peer's records that were rejected because their timestamps are more than 5 s in the future. */
+  /**
+   * The number of this peer's registrations that have arrived with a timestamp more than 5 s in the future, since the
+   * responding replica started. They are applied like all others.
+   */
   quarantinedCount: number;
   /** The time since the last message from the replica. */
   silent:
