@@ -107,6 +107,31 @@ test("an older process that is new to this replica can register only after the n
   expect(one.register(1, 5, claim)).toBe("registered");
 });
 
+test.each([
+  ["its first id", false],
+  ["the id of its return", true],
+])(
+  "a restarted process does not get the id of a predecessor with the same address and date, which has %s",
+  (_, hasReturned) => {
+    const [one, two] = [new Replica("one"), new Replica("two")];
+    // Each replica dates its next process just after this one, which is an hour ahead.
+    one.register(1, 3_600, {}, "ahead");
+    one.registry.hlc.rewind(at(1).wallMs);
+    two.hear(one);
+    one.register(1, 101, {}, "stopped");
+    if (hasReturned) {
+      one.register(2, 102);
+      one.deregister(103);
+      one.register(1, 104, {}, "stopped");
+    }
+    two.register(1, 105, {}, "restarted");
+    one.hear(two);
+    expect(one.register(1, 106, {}, "restarted")).toBe("superseded");
+    one.deregister(107);
+    expect(one.register(1, 108, {}, "restarted")).toBe("registered");
+  },
+);
+
 test("a lease token from the future is rejected by a replica that cannot verify its clock", () => {
   const claim = { firstRegisteredHlc: 1_024 * at(3_600).wallMs };
   expect(new Replica("one").register(1, 1, claim)).toBe("undated");

@@ -20,9 +20,10 @@ const DERIVED = "derived-";
 
 /**
  * Matches the id of a superseded process that registered again. The id holds the first registration time, because
- * replicas of every release preserve ids. The fixed width makes these ids sort by time.
+ * replicas of every release preserve ids. The fixed width makes these ids sort by time. Three more characters tell apart
+ * processes with the same time, such as two successors of a future-dated process. With a machine tag, an id has no room for more.
  */
-const RETURNED = /^derived-r([0-9a-z]{11})/;
+const RETURNED = /^derived-(r([0-9a-z]{11})[0-9a-z]{3})/;
 
 export interface RegistrationIdChoice {
   readonly registrationId: RegistrationId;
@@ -69,16 +70,16 @@ export function chooseRegistrationId(
     mayBeAttachedElsewhere(newest, startHlc, claim)
   )
     return { registrationId };
+  const mark = markFor(registrationId, startHlc);
   if (holder !== undefined) {
-    const holderStartHlc = startInId(holder.registrationId) ?? holder.firstHlc;
     // The process has already registered again, but the response to that attempt was lost.
-    if (holderStartHlc === startHlc && isSamePlace(holder.attachment.instance, instance))
+    if (markInId(holder.registrationId) === mark && isSamePlace(holder.attachment.instance, instance))
       return { registrationId: holder.registrationId };
+    const holderStartHlc = startInId(holder.registrationId) ?? holder.firstHlc;
     // A service's last instance is kept for a day after it dies, and must not block a live process for that long.
     const isSilent = holder.attachment.isSuspect && claim.hearsAll();
     if (holderStartHlc >= startHlc && !isSilent) return { registrationId };
   }
-  const mark = `r${startHlc.toString(36).padStart(11, "0")}`;
   return {
     registrationId: derive(key, instance, state, machineOf(registrationId), mark),
     returnsAtHlc: newest.firstHlc + 1,
@@ -118,8 +119,18 @@ export function hasReturned(registrationId: RegistrationId): boolean {
   return RETURNED.test(registrationId);
 }
 
+/** Returns the part of an id that a process keeps however often it returns. */
+function markInId(registrationId: RegistrationId): string | undefined {
+  return RETURNED.exec(registrationId)?.[1];
+}
+
+function markFor(registrationId: RegistrationId, startHlc: number): string {
+  const fingerprint = hash64(registrationId).toString(36).padStart(3, "0").slice(-3);
+  return markInId(registrationId) ?? `r${startHlc.toString(36).padStart(11, "0")}${fingerprint}`;
+}
+
 function startInId(registrationId: RegistrationId): number | undefined {
-  const digits = RETURNED.exec(registrationId)?.[1];
+  const digits = RETURNED.exec(registrationId)?.[2];
   return digits === undefined ? undefined : Number.parseInt(digits, 36);
 }
 

@@ -131,6 +131,17 @@ describe("registering", () => {
     expect(ids.size).toBe(30);
   });
 
+  test("a superseded process that repeats its return gets the same id, which has room for a machine tag", () => {
+    const first = anInstance({ registrationId: named(`first@machine-${"f".repeat(16)}`) });
+    registered(first);
+    const second = registered(anInstance({ registrationId: named("second") }));
+    registry.remove(second, "deregistered", WALL_MS);
+    const { registrationId } = registered(first).instance;
+    expect(registered(first).instance.registrationId).toBe(registrationId);
+    expect(registrationId).toMatch(/^derived-.*@machine-f{16}$/);
+    expect(registrationId.length).toBeLessThanOrEqual(64);
+  });
+
   test("a registration time far in the future is not accepted from a lease token", () => {
     const future = (WALL_MS + 3_600_000) * 1024;
     const record = registered(anInstance(), { firstRegisteredHlc: future });
