@@ -1,7 +1,7 @@
 /** A replica's connectivity to its peers, which determines whether its state is authoritative. */
 export interface PeerContact {
   /** Whether the replica has all records of the reachable replicas. */
-  readonly isSynced: boolean;
+  readonly hasReachableRecords: boolean;
   /** Whether the replica reaches too few peers to know which replicas have failed. */
   readonly isIsolated: boolean;
   /** Whether clients may be connected to a replica whose heartbeats do not arrive. */
@@ -26,7 +26,7 @@ export interface PeerContact {
 }
 
 export const STANDALONE_CONTACT: PeerContact = {
-  isSynced: true,
+  hasReachableRecords: true,
   isIsolated: false,
   hasSilentPeer: false,
   isCutOff: false,

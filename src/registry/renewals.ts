@@ -11,7 +11,7 @@ import type { JournaledRegistry } from "./journaled-registry.ts";
 /** The other replicas, which own the leases that this replica does not own. */
 export interface LeaseOwners {
   /** Whether this replica has all records of the replicas that it can reach. */
-  readonly isSynced: boolean;
+  readonly hasReachableRecords: boolean;
   members(): readonly { readonly origin: ReplicaRun; readonly state: ReplicaState }[];
   /** @returns one outcome for each lease, or `undefined` when the owner does not respond */
   renew(
@@ -90,7 +90,9 @@ export class Renewals {
 
   /** Whether this replica can give a definite result for a lease that it does not find. */
   #isKnown(lease: LeaseKey): boolean {
-    return this.#peers.isSynced || this.#registry.records.whyMissing(lease) === "superseded";
+    return (
+      this.#peers.hasReachableRecords || this.#registry.records.whyMissing(lease) === "superseded"
+    );
   }
 
   async #renewElsewhere(

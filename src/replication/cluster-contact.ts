@@ -25,7 +25,7 @@ export interface ClusterContactOptions {
   readonly members: ClusterMembers;
   readonly own: OwnChangePublisher;
   /** Whether this replica has all records of the reachable replicas. */
-  readonly isSynced: () => boolean;
+  readonly hasReachableRecords: () => boolean;
   readonly missing: MissingReplicas;
   /** Whether the replicas elect a leader. */
   readonly hasWitness: boolean;
@@ -53,8 +53,8 @@ export class ClusterContact implements PeerContact {
     [this.#inContactAtMs, this.#missedAnyAtMs, this.#missedEverAtMs] = [nowMs, nowMs, nowMs];
   }
 
-  get isSynced(): boolean {
-    return this.#options.isSynced();
+  get hasReachableRecords(): boolean {
+    return this.#options.hasReachableRecords();
   }
 
   get isIsolated(): boolean {
@@ -107,14 +107,14 @@ export class ClusterContact implements PeerContact {
 
   /** Call every second, after the membership's tick. */
   tick(): void {
-    const { clock, members, isSynced } = this.#options;
+    const { clock, members, hasReachableRecords } = this.#options;
     const { membership } = members;
     const nowMs = clock.nowMs();
     this.#lookedAtMs = nowMs;
     if (!membership.isIsolated && !membership.isUnheard(nowMs)) this.#inContactAtMs = nowMs;
     else this.#cutOffAtMs = nowMs;
-    if (!isSynced() || this.#missesAny()) this.#missedAnyAtMs = nowMs;
-    if (!isSynced() || this.#missesEver()) this.#missedEverAtMs = nowMs;
+    if (!hasReachableRecords() || this.#missesAny()) this.#missedAnyAtMs = nowMs;
+    if (!hasReachableRecords() || this.#missesEver()) this.#missedEverAtMs = nowMs;
     if (this.hearsEveryone) this.#knewAllAtMs = nowMs;
     this.#share();
   }
@@ -154,9 +154,10 @@ export class ClusterContact implements PeerContact {
 
   /** Advances `#sharedUntilMs`. @returns whether the peers have received every local change */
   #share(): boolean {
-    const { clock, members, own, isSynced } = this.#options;
+    const { clock, members, own, hasReachableRecords } = this.#options;
     const nowMs = clock.nowMs();
-    if (this.isCutOff || !isSynced() || members.membership.isUnheard(nowMs)) return false;
+    if (this.isCutOff || !hasReachableRecords() || members.membership.isUnheard(nowMs))
+      return false;
     const others = members.membership.members(nowMs);
     if (nowMs - this.#startedAtMs < DISCONNECT_GRACE_MS && this.#mayNotKnowAll(others))
       return false;

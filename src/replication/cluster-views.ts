@@ -24,7 +24,7 @@ interface ClusterParts {
   readonly ownedCount: (replicaId: string) => number;
   readonly members: () => readonly MemberView[];
   readonly flags: () => MemberFlags;
-  readonly isSynced: () => boolean;
+  readonly hasReachableRecords: () => boolean;
   readonly identity: () => ReplicaIdentity;
   /** Returns `undefined` if orphan handling is disabled. */
   readonly orphans: () => OrphanCounts | undefined;
@@ -48,7 +48,7 @@ export class ClusterViews implements ClusterView {
 
   /** Whether this replica has all peers' changes. False while isolated, when it cannot know what it missed. */
   get isSynced(): boolean {
-    return this.#parts.isSynced() && !this.#parts.flags().isIsolated;
+    return this.#parts.hasReachableRecords() && !this.#parts.flags().isIsolated;
   }
 
   get garbageCount(): number {
@@ -142,5 +142,5 @@ type ShownMember = Pick<
 
 function agreementWith(peer: PeerSyncState | undefined): ClusterMember["digest"] {
   if (peer === undefined) return "unknown";
-  return peer.isSynced ? "agrees" : "behind";
+  return peer.isFullyReceived ? "agrees" : "behind";
 }

@@ -155,7 +155,7 @@ export class Cluster {
       },
       heardStray: (stray) => this.releases.heardStray(stray),
     });
-    const isSynced = () => this.isSynced;
+    const hasReachableRecords = () => this.hasReachableRecords;
     this.missing = new MissingReplicas({
       clock,
       members,
@@ -170,7 +170,12 @@ export class Cluster {
     });
     const { missing, replicator } = this;
     const heard = { members, missing, hasWitness: options.leadership !== undefined };
-    this.contact = new ClusterContact({ ...heard, clock, own: replicator.own, isSynced });
+    this.contact = new ClusterContact({
+      ...heard,
+      clock,
+      own: replicator.own,
+      hasReachableRecords,
+    });
     this.#orphans = options.prober && this.#orphanManager(options.prober);
     this.view = new ClusterViews({
       ...options,
@@ -183,7 +188,7 @@ export class Cluster {
       releases: this.releases,
       name: options.subjects.cluster,
       members: () => missing.shown(),
-      isSynced,
+      hasReachableRecords,
       identity: () => members.membership.identity(clock.nowMs()),
       orphans: () => this.#orphans?.counts,
       ownedCount: (replicaId) => registry.records.ownedCount(replicaId),
@@ -192,7 +197,7 @@ export class Cluster {
       clock,
       selfId: self.replicaId,
       replicator: this.replicator,
-      isToldOfAll: () => this.isSynced && members.hearsAny,
+      isToldOfAll: () => this.hasReachableRecords && members.hearsAny,
       hasResources: context.hasResources,
     });
     this.calls = new OwnerCalls({
@@ -201,7 +206,7 @@ export class Cluster {
       origin: self,
       members: () => this.list(),
       unmet: () => missing.list().filter((one) => one.isUnmet && one.mayServe),
-      isSynced,
+      hasReachableRecords,
     });
     registry.observe(this.replicator);
     this.copies = context.store.peerCopies && this.#peerCopies(context.store.peerCopies, loaded);
@@ -257,11 +262,11 @@ export class Cluster {
   }
 
   /** True when all replicas have had time to send a heartbeat, and no record of a reachable replica is missing. */
-  get isSynced(): boolean {
+  get hasReachableRecords(): boolean {
     const { isConnected, sinceMs } = this.#options.bus.state;
     const nowMs = this.#context.clock.nowMs();
     if (!isConnected) return nowMs - this.#startedAtMs >= WAIT_FOR_BUS_MS;
-    return nowMs - sinceMs >= HEARD_WITHIN_MS && this.replicator.isSynced;
+    return nowMs - sinceMs >= HEARD_WITHIN_MS && this.replicator.hasAllKnownChanges;
   }
 
   /**
@@ -269,7 +274,7 @@ export class Cluster {
    * required. Without one, the incompatible replicas may be the real cluster, with instances that are unknown here.
    */
   get maySettle(): boolean {
-    if (!this.isSynced || this.contact.isCutOff || this.copies?.isPending) return false;
+    if (!this.hasReachableRecords || this.contact.isCutOff || this.copies?.isPending) return false;
     return this.releases.strays.length === 0 || this.#hasAllOfSettledPeer();
   }
 
@@ -304,7 +309,7 @@ export class Cluster {
     if (discovery.awaitsPeers && clock.nowMs() - this.#startedAtMs >= WAIT_FOR_PEERS_MS)
       discovery.stopAwaitingPeers();
     if (this.contact.isCutOff) discovery.setCutOff(true);
-    else if (this.isSynced) {
+    else if (this.hasReachableRecords) {
       discovery.setCutOff(false);
       const hasMet =
         this.members.hearsAny || hasNoPeersToAwait(this.#formerPeers, this.#options.leadership);
@@ -312,13 +317,13 @@ export class Cluster {
       if (!discovery.isRestored && this.#hasAllOfSettledPeer()) discovery.restored();
     }
     // A replica that settled alone must first receive the records of the peer that it has now reached.
-    const mayProceed = !discovery.isSettled || this.isSynced;
+    const mayProceed = !discovery.isSettled || this.hasReachableRecords;
     if (discovery.awaitsContact && !this.contact.mayBeApart && mayProceed)
       discovery.stopAwaitingContact();
   }
 
   #restoreCopies(): void {
-    if (this.copies?.isPending !== true || !this.isSynced) return;
+    if (this.copies?.isPending !== true || !this.hasReachableRecords) return;
     const heard = this.list().filter(({ state }) => state === "alive");
     this.copies.restore(heard, this.contact.isCutOff);
   }
@@ -326,7 +331,7 @@ export class Cluster {
   #hasAllOfSettledPeer(): boolean {
     return this.list().some(({ origin, state, flags }) => {
       const peer = this.replicator.peers.get(origin.replicaId);
-      const hasAll = peer?.isSynced === true && peer.received.epoch === origin.epoch;
+      const hasAll = peer?.isFullyReceived === true && peer.received.epoch === origin.epoch;
       return hasAll && state === "alive" && flags.isSettled && !flags.isIsolated;
     });
   }
@@ -403,7 +408,8 @@ export class Cluster {
       isAdopter: (key, formerId) => membership.isAdopter(key, formerId),
       stateOf: (replicaId) => membership.stateOf(replicaId),
       hasNoClients: (replicaId) => this.missing.isDown(replicaId) || this.contact.hearsEveryone,
-      mayJudge: () => discovery.isSettled && !membership.isIsolated && this.replicator.isSynced,
+      mayJudge: () =>
+        discovery.isSettled && !membership.isIsolated && this.replicator.hasAllKnownChanges,
       isOneMachine: () => this.#isOneMachine(),
       publish: () => registry.publish(),
     });

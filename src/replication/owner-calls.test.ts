@@ -66,7 +66,7 @@ function callsOf(replicaId: string, bus: FakeBus): OwnerCalls {
     origin: { replicaId, epoch: 1 },
     members: () => [aMember()],
     unmet: () => [],
-    isSynced: () => true,
+    hasReachableRecords: () => true,
   });
 }
 

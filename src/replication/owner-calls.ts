@@ -43,7 +43,7 @@ export interface OwnerCallsOptions {
   readonly members: () => readonly MemberView[];
   readonly unmet: Peers["unmet"];
   /** Whether this replica has all records of the reachable replicas. */
-  readonly isSynced: () => boolean;
+  readonly hasReachableRecords: () => boolean;
 }
 
 /** Request-reply calls between replicas: forwarded lease renewals, and queries for pending agents. */
@@ -54,8 +54,8 @@ export class OwnerCalls implements Peers {
     this.#options = options;
   }
 
-  get isSynced(): boolean {
-    return this.#options.isSynced();
+  get hasReachableRecords(): boolean {
+    return this.#options.hasReachableRecords();
   }
 
   members(): readonly MemberView[] {

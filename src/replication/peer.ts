@@ -70,7 +70,8 @@ export class PeerSyncState {
     return nowMs - this.heardAtMs < UNHEARD_AFTER_MS;
   }
 
-  get isSynced(): boolean {
+  /** Whether every change that the peer is known to have made has arrived. */
+  get isFullyReceived(): boolean {
     return this.received.isLoaded && this.received.lag === 0;
   }
 

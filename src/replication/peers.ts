@@ -16,7 +16,7 @@ export interface Peers extends LeaseOwners {
 
 /** A standalone replica owns all leases. */
 export const NO_PEERS: Peers = {
-  isSynced: true,
+  hasReachableRecords: true,
   members: () => [],
   unmet: () => [],
   renew: () => Promise.resolve(undefined),

@@ -191,7 +191,7 @@ describe("after a fault", () => {
     world.network.restore();
     await world.pass(5_000);
     expect(served(replicas)).toEqual(new Set(["b=p2.2 c=p3.1"]));
-    expect(replicas.every(({ replicator }) => replicator.isSynced)).toBe(true);
+    expect(replicas.every(({ replicator }) => replicator.hasAllKnownChanges)).toBe(true);
   });
 
   test("when both sides of a partition register the same instance id, the later registration wins afterwards", async () => {
@@ -250,7 +250,7 @@ describe("after a fault", () => {
       await world.pass(20_000);
       expect(served(replicas).size).toBe(1);
       expect([...served(replicas)][0]?.length).toBeGreaterThan(0);
-      expect(replicas.every(({ replicator }) => replicator.isSynced)).toBe(true);
+      expect(replicas.every(({ replicator }) => replicator.hasAllKnownChanges)).toBe(true);
     },
   );
 

@@ -186,10 +186,10 @@ export class Replicator {
   }
 
   /** True when no change from a reachable replica is known to be missing. */
-  get isSynced(): boolean {
+  get hasAllKnownChanges(): boolean {
     const nowMs = this.#options.clock.nowMs();
     if (this.#absence.isOpen) return false;
-    return [...this.peers.values()].every((peer) => peer.isSynced || !peer.isAwaited(nowMs));
+    return [...this.peers.values()].every((peer) => peer.isFullyReceived || !peer.isAwaited(nowMs));
   }
 
   /**
@@ -199,7 +199,7 @@ export class Replicator {
   learn({ replicaId, epoch, seq }: ReceivedPosition, from: string): void {
     const peer = this.#peer(replicaId);
     const nowMs = this.#options.clock.nowMs();
-    if (peer?.received.recordReportedPosition(epoch, seq) !== true || peer.isSynced) return;
+    if (peer?.received.recordReportedPosition(epoch, seq) !== true || peer.isFullyReceived) return;
     if (peer.isHeard(nowMs) && !peer.catchUp.isFailing) peer.want("changes", nowMs);
     else this.peers.get(from)?.compare(nowMs);
   }
@@ -278,7 +278,7 @@ export class Replicator {
     const time = { nowMs: clusterClock.nowMs(), wallMs: clusterClock.wallMs() };
     const heard = this.#heard().map(({ received }) => received.replicaId);
     for (const id of heard)
-      if (this.peers.get(id)?.isSynced) this.incoming.forgotten.synced(id, time.nowMs);
+      if (this.peers.get(id)?.isFullyReceived) this.incoming.forgotten.synced(id, time.nowMs);
     this.#absence.end(heard, time);
     publish();
   }

@@ -14,7 +14,7 @@ export interface ReplicaPhase {
 
 /** The state that can change with any message from a peer. `PeerContact` describes the fields. */
 export interface CurrentContact {
-  readonly isSynced: boolean;
+  readonly hasReachableRecords: boolean;
   readonly isIsolated: boolean;
   readonly isCutOff: boolean;
   readonly mayBeApart: boolean;
@@ -61,7 +61,7 @@ export class ReplicaKnowledge {
    */
   get canReportNotFound(): boolean {
     const contact = this.#contact();
-    return contact.isSynced && !contact.isCutOff && !contact.mayBeApart;
+    return contact.hasReachableRecords && !contact.isCutOff && !contact.mayBeApart;
   }
 
   /** Whether Consul's agent API may tell a client that its own service is unknown, which makes it register again. */
@@ -95,7 +95,7 @@ export class ReplicaKnowledge {
   /** Whether a change that a client saw elsewhere, and that is still missing here, can no longer arrive. */
   get hasAllPeerChanges(): boolean {
     const contact = this.#contact();
-    return contact.isSynced && !contact.hasSilentPeer;
+    return contact.hasReachableRecords && !contact.hasSilentPeer;
   }
 
   /** Whether the agents that used this replica before its restart have had time to return. Drains wait for this. */

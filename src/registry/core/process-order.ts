@@ -73,7 +73,10 @@ export function chooseRegistrationId(
   const mark = markFor(registrationId, startHlc);
   if (holder !== undefined) {
     // The process has already registered again, but the response to that attempt was lost.
-    if (markInId(holder.registrationId) === mark && isSamePlace(holder.attachment.instance, instance))
+    if (
+      markInId(holder.registrationId) === mark &&
+      isSamePlace(holder.attachment.instance, instance)
+    )
       return { registrationId: holder.registrationId };
     const holderStartHlc = startInId(holder.registrationId) ?? holder.firstHlc;
     // A service's last instance is kept for a day after it dies, and must not block a live process for that long.

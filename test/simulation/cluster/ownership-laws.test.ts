@@ -172,7 +172,7 @@ async function expectConvergence(seed: number): Promise<void> {
   await world.pass(SETTLED_MS);
   const [first, ...others] = world.replicas.map(({ view }) => view);
   for (const view of others) expect(view).toEqual(first);
-  expect(world.replicas.every(({ replicator }) => replicator.isSynced)).toBe(true);
+  expect(world.replicas.every(({ replicator }) => replicator.hasAllKnownChanges)).toBe(true);
 }
 
 test.each(QUICK_SEEDS)(

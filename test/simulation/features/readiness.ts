@@ -54,7 +54,7 @@ export const READINESS_FEATURE: SimFeature<"lone_start"> = {
       violation: /has settled without the bus/,
       plant: () =>
         patchGetter(Cluster.prototype, "maySettle", function () {
-          return this.isSynced;
+          return this.hasReachableRecords;
         }),
     },
     /** Injected bug: a replica that is cut off from its peers keeps its clients. */

@@ -37,14 +37,14 @@ export interface ReadinessFacts {
  * Problems that do not affect clients only mark the replica as degraded.
  */
 export class ReadinessTracker {
-  #wasSynced = false;
+  #isWaitOver = false;
 
   /** Returns the checks that determine readiness. The checks must be cheap, because probes arrive every second. */
   gates(facts: ReadinessFacts): ReadinessCheck[] {
     const { isDraining, whyUnsure, whyLacking, awaitsPeers, status, cluster } = facts;
-    const isSynced = (cluster?.isSynced ?? true) && !awaitsPeers;
+    const isCaughtUp = (cluster?.isSynced ?? true) && !awaitsPeers;
     const waitMs = isIsolated(cluster) ? WAIT_FOR_BUS_MS : MAX_READY_WAIT_MS;
-    this.#wasSynced ||= isSynced || status.isSettled || status.uptimeMs >= waitMs;
+    this.#isWaitOver ||= isCaughtUp || status.isSettled || status.uptimeMs >= waitMs;
     return [
       readinessCheck(
         "serving",
@@ -53,8 +53,8 @@ export class ReadinessTracker {
       ),
       readinessCheck(
         "synced",
-        isSynced ? "ok" : this.#unsynced(),
-        isSynced ? "" : `records of its peers ${isIsolated(cluster) ? "may be" : "are"} missing`,
+        isCaughtUp ? "ok" : this.#unsynced(),
+        isCaughtUp ? "" : `records of its peers ${isIsolated(cluster) ? "may be" : "are"} missing`,
       ),
       ...(whyUnsure === undefined ? [] : [readinessCheck("trust", "failing", whyUnsure)]),
       ...(whyLacking === undefined ? [] : [readinessCheck("resources", "failing", whyLacking)]),
@@ -83,7 +83,7 @@ export class ReadinessTracker {
   }
 
   #unsynced(): "degraded" | "failing" {
-    return this.#wasSynced ? "degraded" : "failing";
+    return this.#isWaitOver ? "degraded" : "failing";
   }
 }
 
