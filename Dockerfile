@@ -2,13 +2,13 @@
 #
 #   docker run --read-only -p 127.0.0.1:7400:7400 weir server --listen 0.0.0.0:7400 --insecure
 #
-# Any image with Node 22.19 or newer works as a base, because no package needs native code.
+# Any image with Node 26.15 or newer works as a base, because no package needs native code.
 ARG NODE_IMAGE=node:26-alpine
 
 FROM ${NODE_IMAGE} AS build
 WORKDIR /weir
 COPY package.json package-lock.json ./
-# Without install scripts, which download Node and tools for development.
+# Without install scripts, which only the tools for development have.
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY tsconfig.json tsconfig.build.json ./
 COPY scripts scripts

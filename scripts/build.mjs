@@ -3,6 +3,7 @@
  * FOLDER (`dist`). The result is moved there at the end, so that a failed build leaves the previous one intact,
  * and a successful one leaves no old files.
  */
+import "./node-version.mjs";
 import {
   cpSync,
   existsSync,
@@ -89,7 +90,8 @@ async function build(target) {
     // Types are checked by `npm run check`. Without them, installing a checkout takes half the time.
     const library = ["-p", "tsconfig.build.json", "--noCheck", "--outDir", fresh];
     if (!(await run("tsc", library))) return false;
-    if (!(await run("node", [join(root, "scripts/build-program.mjs"), fresh]))) return false;
+    if (!(await run(process.execPath, [join(root, "scripts/build-program.mjs"), fresh])))
+      return false;
     rewriteDeclarations(fresh);
     moveAway(target, former);
     renameSync(fresh, target);

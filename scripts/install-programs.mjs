@@ -1,4 +1,4 @@
-/** The step of setup.mjs that needs the project's own Node. A program that is unavailable does not stop the tests. */
+/** The step of setup.mjs that installs the programs for tests. A program that is unavailable does not stop the tests. */
 import { findProgram, installProgram, programsOfSuite } from "./pinned-programs.ts";
 
 const isFull = process.argv.includes("--full");

@@ -1,8 +1,12 @@
-/** The oldest Node that runs Weir, as undici 8 requires. Must be the lowest version of "engines" in package.json. */
-export const NODE_NEEDED = "22.19";
+/**
+ * Importing this module ends the process if Node is too old. "engines" in package.json names the same version, but npm
+ * only warns. The modules that are imported beside it must parse in an old Node.
+ */
+const [major, minor] = process.versions.node.split(".").map(Number);
 
-/** @param version as `node -v` prints it; `undefined` without Node. */
-export function isNodeRecentEnough(version) {
-  const [, major = 0, minor = 0] = (/^v(\d+)\.(\d+)/.exec(version ?? "") ?? []).map(Number);
-  return major > 22 || (major === 22 && minor >= 19);
+if (major < 26 || (major === 26 && minor < 15)) {
+  process.stderr.write(
+    `Weir needs Node 26.15 or newer, but this is ${process.versions.node}: install it from https://nodejs.org.\n`,
+  );
+  process.exit(1);
 }

@@ -1,6 +1,6 @@
 /**
- * `npm run package -- [--arch x64,arm64] [--format tar.gz,deb,rpm] [--out FOLDER] [--node-mirror URL]` makes the packages for each
- * architecture, with Node and nats-server in them, and their SHA256SUMS. Needs Go and GNU tar.
+ * `npm run package -- [--arch x64,arm64] [--format tar.gz,deb,rpm] [--out FOLDER] [--node-mirror URL] [--debian-mirror URL]`
+ * makes the packages for each architecture, with Node and nats-server in them, and their SHA256SUMS. Needs Go, GNU tar and xz.
  */
 import {
   chmodSync,
@@ -15,14 +15,15 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { ARCHITECTURES, addNats, addNode, nfpm, nodeVersionFor, run } from "./package/programs.mjs";
+import { ARCHITECTURES, addLibatomic, addNats, addNode, nfpm, run } from "./package/programs.mjs";
 import { PROGRAM, root } from "./program.mjs";
 import { sha256 } from "./release-archive.ts";
 
 /** The dashboard serves files from these packages at run time. All other packages are in the bundle. */
 const SERVED_PACKAGES = ["preact", "uplot", "@dagrejs/dagre"];
 
-const FORMATS = ["tar.gz", "deb", "rpm"];
+/** In the order of the build. The tarball is last, because it has files that the others must not have. */
+const FORMATS = ["deb", "rpm", "tar.gz"];
 
 const COMPLETIONS = {
   bash: "bash-completion/completions/weir",
@@ -99,7 +100,8 @@ function recipeOf(architecture) {
   };
 }
 
-async function build({ arch, format, out, "node-mirror": mirror }, scratch) {
+async function build(options, scratch) {
+  const { arch, format, out, "node-mirror": nodeMirror, "debian-mirror": debianMirror } = options;
   const architectures = arch.split(",");
   const unknown = architectures.find((one) => !Object.hasOwn(ARCHITECTURES, one));
   if (unknown !== undefined) throw new Error(`--arch takes x64 and arm64, not "${unknown}"`);
@@ -115,10 +117,11 @@ async function build({ arch, format, out, "node-mirror": mirror }, scratch) {
     const home = join(cwd, "weir");
     cpSync(common, home, { recursive: true });
     addNats(home, architecture, cwd);
+    await addNode(home, architecture, nodeMirror, cwd);
     const name = `weir-${manifest.version}-linux-${architecture}`;
     writeFileSync(join(cwd, "nfpm.yaml"), JSON.stringify(recipeOf(architecture)));
-    for (const kind of formats) {
-      await addNode(home, nodeVersionFor(kind), architecture, mirror, cwd);
+    for (const kind of FORMATS.filter((known) => formats.includes(known))) {
+      if (kind === "tar.gz") await addLibatomic(home, architecture, debianMirror);
       run("chmod", ["-R", "u+w,go+rX,go-w", home]);
       const path = join(target, `${name}.${kind}`);
       if (kind === "tar.gz")
@@ -139,6 +142,7 @@ try {
     format: { type: "string", default: FORMATS.join() },
     out: { type: "string", default: join(root, "dist.packages") },
     "node-mirror": { type: "string", default: "https://nodejs.org/dist" },
+    "debian-mirror": { type: "string", default: "https://deb.debian.org/debian" },
   };
   await build(parseArgs({ options }).values, scratch);
 } catch (error) {

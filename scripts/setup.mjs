@@ -1,21 +1,19 @@
 #!/usr/bin/env node
 /**
- * Prepares a checkout: installs packages, the Node that they need, and with `--test` the programs for tests.
- * `--full` also installs the system packages of `npm run test:full`. `--packages` installs only the packages and Node,
- * which is enough for the static checks. The script runs with any installed Node (20 or newer), needs no packages
- * itself, and reports its steps on stderr. It does nothing when everything is installed.
+ * Prepares a checkout: installs packages, and with `--test` the programs for tests. `--full` also installs the system
+ * packages of `npm run test:full`. `--packages` installs only the packages, which is enough for the static checks.
+ * The script needs no packages itself, and reports its steps on stderr. It does nothing when everything is installed.
  */
+import "./node-version.mjs";
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { isNodeRecentEnough, NODE_NEEDED } from "./node-version.mjs";
 import { isProgramFresh, PROGRAM, root } from "./program.mjs";
 import { installTools, missingTools } from "./test-tools.mjs";
 
 const lockFile = join(root, "package-lock.json");
 const stampFile = join(root, "node_modules", ".weir-setup");
-const localNode = join(root, "node_modules", ".bin", "node");
 const localWeir = join(root, "node_modules", ".bin", "weir");
 
 // Without a listener, Node opens its debugger.
@@ -37,11 +35,10 @@ function run(command, args) {
   return spawnSync(command, args, CHILD_OPTIONS).status === 0;
 }
 
-/** Runs another script with the project's own Node. @returns a promise of whether it succeeded */
+/** Runs another script. @returns a promise of whether it succeeded */
 function runScript(name, ...args) {
-  const node = existsSync(localNode) ? localNode : process.execPath;
   return new Promise((resolve) => {
-    spawn(node, [join(root, "scripts", name), ...args], CHILD_OPTIONS)
+    spawn(process.execPath, [join(root, "scripts", name), ...args], CHILD_OPTIONS)
       .on("error", () => resolve(false))
       .on("exit", (code) => resolve(code === 0));
   });
@@ -79,27 +76,6 @@ function installPackages() {
   }
   writeFileSync(stampFile, hash);
   return true;
-}
-
-function localNodeVersion() {
-  if (!existsSync(localNode)) return undefined;
-  const answer = spawnSync(localNode, ["-v"], { encoding: "utf8" });
-  return answer.status === 0 ? answer.stdout.trim() : undefined;
-}
-
-function installNode() {
-  if (isNodeRecentEnough(localNodeVersion())) return;
-  say(`installing Node ${NODE_NEEDED} or newer for this project only (npm rebuild node)`);
-  run("npm", ["rebuild", "node", "--loglevel=error"]);
-  if (isNodeRecentEnough(localNodeVersion())) return;
-  if (isNodeRecentEnough(process.version)) {
-    say(`the project's own Node could not be installed; continuing with ${process.version}`);
-    return;
-  }
-  fail(
-    `the project's own Node could not be installed, and ${process.version} is too old: ` +
-      `install Node ${NODE_NEEDED} or newer and start again.`,
-  );
 }
 
 /** Links the command into node_modules/.bin for `npx weir`; npm links only commands of other packages there. */
@@ -152,7 +128,6 @@ if (process.platform === "win32") {
 }
 
 const isFirst = installPackages();
-installNode();
 linkCommand();
 if (process.argv.includes("--test")) await prepareTests();
 else if (!process.argv.includes("--packages")) {

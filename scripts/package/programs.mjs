@@ -2,11 +2,11 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { unpackRelease } from "../release-archive.ts";
+import { download, sha256, unpackRelease } from "../release-archive.ts";
 
 const {
   node: NODE,
-  tarballNode: TARBALL_NODE,
+  libatomic: LIBATOMIC,
   nats: NATS,
   nfpm: NFPM,
 } = JSON.parse(readFileSync(new URL("../../packaging/versions.json", import.meta.url), "utf8"));
@@ -20,23 +20,40 @@ export function run(command, args, options = {}) {
   return execFileSync(command, args, { encoding: "utf8", stdio, ...options });
 }
 
-/** Node 26 needs libatomic. A tarball cannot declare that dependency, and slim application images lack the library. */
-export function nodeVersionFor(format) {
-  return format === "tar.gz" ? TARBALL_NODE : NODE;
+/** Puts Node and its licence into `home`. @param mirror has the layout of nodejs.org/dist */
+export async function addNode(home, architecture, mirror, scratch) {
+  const name = `node-${NODE}-linux-${architecture}`;
+  await unpackRelease(
+    { baseUrl: `${mirror}/${NODE}`, archive: `${name}.tar.gz`, checksums: "SHASUMS256.txt" },
+    scratch,
+  );
+  cpSync(join(scratch, name, "bin/node"), join(home, "libexec/node"));
+  cpSync(join(scratch, name, "LICENSE"), join(home, "licenses/node.txt"));
 }
 
-/** Puts Node and its licence into `home`, replacing another version. @param mirror has the layout of nodejs.org/dist */
-export async function addNode(home, version, architecture, mirror, scratch) {
-  const name = `node-${version}-linux-${architecture}`;
-  const folder = join(scratch, name);
-  if (!existsSync(folder)) {
-    await unpackRelease(
-      { baseUrl: `${mirror}/${version}`, archive: `${name}.tar.gz`, checksums: "SHASUMS256.txt" },
-      scratch,
-    );
-  }
-  cpSync(join(folder, "bin/node"), join(home, "libexec/node"));
-  cpSync(join(folder, "LICENSE"), join(home, "licenses/node.txt"));
+/**
+ * Puts libatomic and its licence into `home`. Node needs the library, a tarball cannot declare that dependency, and slim
+ * application images lack it. Debian's build needs only glibc 2.17.
+ * @param mirror has the layout of deb.debian.org/debian
+ */
+export async function addLibatomic(home, architecture, mirror) {
+  const { folder, version, checksums } = LIBATOMIC;
+  const name = `libatomic1_${version}_${ARCHITECTURES[architecture]}.deb`;
+  const deb = await download(`${mirror}/${folder}/${name}`);
+  if (sha256(deb) !== checksums[architecture])
+    throw new Error(`${name} of ${mirror} does not have the checksum in packaging/versions.json`);
+  // A .deb is an ar archive. Its last member has the files, after a header of 60 bytes.
+  const input = deb.subarray(deb.indexOf("data.tar.xz") + 60);
+  const library = execFileSync("tar", ["-xJOf", "-", "--wildcards", "*/libatomic.so.1.*"], {
+    input,
+  });
+  mkdirSync(join(home, "lib"));
+  writeFileSync(join(home, "lib/libatomic.so.1"), library);
+  const notice = `libatomic is part of GCC. This is Debian's build ${version}, whose source is in ${folder} of Debian's archive.`;
+  const licence = readFileSync(
+    new URL("../../packaging/linux/libatomic-licence.txt", import.meta.url),
+  );
+  writeFileSync(join(home, "licenses/libatomic.txt"), `${notice}\n\n${licence}`);
 }
 
 /** Go checks each module against its public checksum database. @returns the program's path */

@@ -14,8 +14,6 @@ const READ_EVENTS_MS = 250;
 const KEPT_OUTPUT_LINES = 25;
 
 export interface VitestOptions {
-  /** The path of the Node that runs vitest. Default: this one. */
-  readonly node?: string;
   readonly env: NodeJS.ProcessEnv;
   /** Whether vitest and its workers get the lowest CPU priority. */
   readonly isBackground?: boolean;
@@ -29,7 +27,7 @@ export interface VitestOptions {
 /** Runs vitest to its end. An exit code that no failed test explains is reported as a failure too. */
 export async function runVitest(
   args: readonly string[],
-  { node = process.execPath, env, isBackground, signal, onEvent, onOutput }: VitestOptions,
+  { env, isBackground, signal, onEvent, onOutput }: VitestOptions,
 ): Promise<void> {
   const folder = mkdtempSync(join(env["TMPDIR"] ?? tmpdir(), "weir-events-"));
   const eventsPath = join(folder, "events");
@@ -45,7 +43,7 @@ export async function runVitest(
     }
   };
   // A forgotten `.only` would hide the other tests of its file.
-  const child = spawn(node, [VITEST, "run", "--allowOnly=false", ...args], {
+  const child = spawn(process.execPath, [VITEST, "run", "--allowOnly=false", ...args], {
     cwd: ROOT,
     env: { ...env, WEIR_TEST_EVENTS: eventsPath },
     stdio: ["ignore", "pipe", "pipe"],

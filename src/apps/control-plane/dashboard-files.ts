@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import nodeModule, { createRequire } from "node:module";
+import { createRequire, stripTypeScriptTypes } from "node:module";
 import { dirname, extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -90,8 +90,7 @@ function toJavaScript(source: string): string {
   const { emitWarning } = process;
   process.emitWarning = () => undefined;
   try {
-    // A named import would prevent the bundle from loading in Node 23.0 and 23.1, which lack the function.
-    return nodeModule.stripTypeScriptTypes(source).replace(TYPESCRIPT_IMPORT, '$1.js"');
+    return stripTypeScriptTypes(source).replace(TYPESCRIPT_IMPORT, '$1.js"');
   } finally {
     process.emitWarning = emitWarning;
   }

@@ -1,6 +1,7 @@
 import type { OnReadOpts } from "node:net";
 import {
   type ConnectionOptions,
+  checkServerIdentity,
   connect,
   createSecureContext,
   type PeerCertificate,
@@ -13,11 +14,7 @@ import { type EndpointTls, MESH_TCP_PROTOCOL } from "../../shared/core/mesh-tls.
 import { MAX_REGIONS } from "../../shared/core/regions.ts";
 import { serviceSpiffeId } from "../../shared/core/spiffe-id.ts";
 import { trustOfRegion } from "../../shared/core/trust.ts";
-import {
-  checkServerName,
-  MESH_TLS,
-  tlsServerNameOptions,
-} from "../../shared/listener/tls-options.ts";
+import { MESH_TLS, tlsServerNameOptions } from "../../shared/listener/tls-options.ts";
 import { clientSecureContext } from "../../shared/tls/client-context.ts";
 import type { MeshIdentity, Svid } from "../mesh-identity.ts";
 import { BackendSessions } from "./backend-sessions.ts";
@@ -71,7 +68,7 @@ export class TlsDialer {
         ...(protocols.length > 0 && { ALPNProtocols: [...protocols] }),
         rejectUnauthorized: true,
         servername: tlsServerNameOptions(name).servername ?? "",
-        checkServerIdentity: (_, certificate) => checkServerName(name, certificate),
+        checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
       });
     }
     const socket: TLSSocket = this.#connectMesh(tls, protocols, options, (own, peer) => {

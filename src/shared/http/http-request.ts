@@ -5,7 +5,7 @@ import { pipeline, type Readable } from "node:stream";
 import { connect as connectTls, type SecureContext } from "node:tls";
 import { constants, createBrotliDecompress, createUnzip } from "node:zlib";
 import { withoutBrackets } from "../core/host-port.ts";
-import { ipv6CheckOptions, tlsServerNameOptions } from "../listener/tls-options.ts";
+import { tlsServerNameOptions } from "../listener/tls-options.ts";
 import {
   connectThroughProxy,
   nodeProxyFor,
@@ -54,7 +54,7 @@ export interface HttpResponse {
 export async function sendHttpRequest(url: string, options: HttpRequest): Promise<HttpResponse> {
   const { timeoutMs, sendTimeoutMs, signal } = options;
   signal?.throwIfAborted();
-  // Uses a plain timer: that of `AbortSignal.timeout` outlives the request, and `AbortSignal.any` leaks in Node 22.
+  // Uses a plain timer, because that of `AbortSignal.timeout` outlives the request.
   const ending = new AbortController();
   const timeOut = (): void => ending.abort(new Error(`no response within ${timeoutMs} ms`));
   const timer = setTimeout(timeOut, timeoutMs).unref();
@@ -97,7 +97,6 @@ async function startRequest(
   const { method = "GET", body, agent = false, hostname = withoutBrackets(url.hostname) } = options;
   const tls = url.protocol === "https:" && {
     secureContext: options.tls?.secureContext ?? clientSecureContext(),
-    ...ipv6CheckOptions(hostname),
     ...options.tls,
   };
   // biome-ignore lint/style/noProcessEnv: Node's proxy variables apply to the whole process, as they do for `fetch`.

@@ -4,7 +4,6 @@ import { text } from "node:stream/consumers";
 import { MeshError, type MeshErrorCode } from "../core/mesh-error.ts";
 import { truncateText } from "../core/text.ts";
 import { parseRetryAfterMs } from "../http/retry-after.ts";
-import { checkServerName } from "../listener/tls-options.ts";
 import { errorText } from "../network/error-text.ts";
 import { connectThroughProxy } from "../network/proxy-tunnel.ts";
 import type { Clock } from "../timing/clock.ts";
@@ -109,8 +108,7 @@ export class KubeApiConnection {
     this.#http = access.server.startsWith("http:")
       ? process.getBuiltinModule("node:http")
       : process.getBuiltinModule("node:https");
-    const options = { keepAlive: true, checkServerIdentity: checkServerName };
-    this.#agent = new this.#http.Agent(options);
+    this.#agent = new this.#http.Agent({ keepAlive: true });
     if (access.proxy !== undefined) throughProxy(this.#agent, access.proxy);
   }
 

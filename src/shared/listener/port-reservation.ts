@@ -43,7 +43,7 @@ function bindWithoutListening(bound: HostPort): net.BoundSocket | undefined {
   try {
     return new net.BoundSocket({ ...bound, reusePort: true });
   } catch {
-    // `net.BoundSocket` needs Node 24.19. Without it, the listener retries until the port is free again.
+    // Without the placeholder, the listener retries until the port is free again.
     return undefined;
   }
 }

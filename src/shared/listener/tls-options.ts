@@ -1,22 +1,17 @@
-import { constants, X509Certificate } from "node:crypto";
-import { isIP, isIPv6 } from "node:net";
-import { type ConnectionOptions, checkServerIdentity, type PeerCertificate } from "node:tls";
+import { constants } from "node:crypto";
+import { isIP } from "node:net";
+import type { ConnectionOptions } from "node:tls";
 import type { ServerCertificates } from "../tls/certificates.ts";
 
 /** The TLS handshake timeout, far above the two round trips needed. Node's 120 s would let slow clients hold sockets. */
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
 
-const [OPENSSL_MAJOR = 0, OPENSSL_MINOR = 0] = process.versions.openssl.split(".").map(Number);
-
 /**
  * Makes a server choose a cheap key exchange if the client supports one, even if that takes a round trip for another key share.
- * P-384 blocks the event loop for milliseconds, so a burst of such handshakes delays all requests. The syntax needs OpenSSL 3.5,
- * and keeps all default groups available.
+ * P-384 blocks the event loop for milliseconds, so a burst of such handshakes delays all requests. The syntax
+ * keeps all default groups available.
  */
-export const SERVER_TLS_GROUPS: string =
-  OPENSSL_MAJOR * 100 + OPENSSL_MINOR >= 305
-    ? "?X25519MLKEM768/?X25519:P-256/P-384/DEFAULT"
-    : "auto";
+export const SERVER_TLS_GROUPS = "?X25519MLKEM768/?X25519:P-256/P-384/DEFAULT";
 
 /** TLS options for both ends of a mesh connection. AES-128 and X25519 cost less CPU than Node's defaults. */
 export const MESH_TLS = {
@@ -53,23 +48,6 @@ export function serverTlsOptions(certificates: ServerCertificates) {
 }
 
 /** Returns TLS options to verify the server as `host`. SNI has neither an IP address nor a final dot. Source: RFC 6066, 3. */
-export function tlsServerNameOptions(
-  host: string,
-): Pick<ConnectionOptions, "host" | "servername" | "checkServerIdentity"> {
-  return isIP(host) === 0
-    ? { host, servername: host.replace(/\.$/, "") }
-    : { host, ...ipv6CheckOptions(host) };
-}
-
-/** Replaces Node's name check only for an IPv6 address, because a custom check can prevent connection reuse. */
-export function ipv6CheckOptions(host: string): Pick<ConnectionOptions, "checkServerIdentity"> {
-  return isIPv6(host) ? { checkServerIdentity: checkServerName } : {};
-}
-
-/** Node's own check rejects every IPv6 address in some releases, such as 22.23, 24.18 and 26.4 (nodejs/node#64144). */
-export function checkServerName(host: string, certificate: PeerCertificate): Error | undefined {
-  // `checkIP` throws for an address with a zone.
-  const isListed =
-    isIPv6(host) && !host.includes("%") && new X509Certificate(certificate.raw).checkIP(host);
-  return isListed ? undefined : checkServerIdentity(host, certificate);
+export function tlsServerNameOptions(host: string): Pick<ConnectionOptions, "host" | "servername"> {
+  return isIP(host) === 0 ? { host, servername: host.replace(/\.$/, "") } : { host };
 }

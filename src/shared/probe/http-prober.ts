@@ -2,7 +2,6 @@ import { request as secureRequest } from "node:https";
 import { isIP } from "node:net";
 import { isHealthyStatus } from "../core/status-ranges.ts";
 import { request } from "../http/node-http.ts";
-import { checkServerName } from "../listener/tls-options.ts";
 import { lookupHost } from "../network/host-lookup.ts";
 import { clientSecureContext } from "../tls/client-context.ts";
 import type { HttpProbeTarget, Prober } from "./prober.ts";
@@ -48,7 +47,6 @@ function tlsOptions({ serverName, isTrusted }: NonNullable<HttpProbeTarget["tls"
   return {
     servername,
     rejectUnauthorized: !isTrusted,
-    checkServerIdentity: checkServerName,
     ...(!isTrusted && { secureContext: clientSecureContext() }),
   };
 }

@@ -12,7 +12,7 @@ export async function prepareRuntime(command: string): Promise<string | undefine
     setHeapGrowth({ mayYoungGrow: false, oldPercent: 0 });
   // The controller works in rare bursts, after which V8 would keep a young generation of up to 130 MB.
   if (command === "kubernetes") setHeapGrowth({ mayYoungGrow: false, oldPercent: 30 });
-  // The probes take 2 MB, and the test suite has already run them on the tested versions.
+  // The probes take 2 MB, and the test suite has already run them on the tested version.
   if (isTestedNode()) return undefined;
   const missing = (await import("./private-interfaces.ts")).missingPrivateInterfaces();
   if (missing.length === 0) return undefined;

@@ -5,11 +5,9 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-/** The major versions with which the test suite runs the flags and the private interfaces. */
-const TESTED_NODE_VERSIONS = ["22", "24", "26"];
-
+/** Whether this is the major version with which the test suite runs the flags and the private interfaces. */
 export function isTestedNode(): boolean {
-  return TESTED_NODE_VERSIONS.includes(process.versions.node.split(".")[0] ?? "");
+  return process.versions.node.startsWith("26.");
 }
 
 /** Other versions of Node keep V8's defaults, which cost only memory and CPU time. */

@@ -21,7 +21,7 @@ const ROOT = join(import.meta.dirname, "../../..");
 const PROGRAM = "dist/apps/cli/main.js";
 
 /** The parts of a commit from which its CLI is built. */
-const BUILD_INPUTS = [".npmrc", "package.json", "package-lock.json", "scripts", "src"];
+const BUILD_INPUTS = ["package.json", "package-lock.json", "scripts", "src"];
 
 export interface Release {
   readonly version: string;

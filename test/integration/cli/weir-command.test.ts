@@ -2,8 +2,8 @@ import {
   cpSync,
   mkdirSync,
   mkdtempSync,
+  realpathSync,
   rmSync,
-  symlinkSync,
   utimesSync,
   writeFileSync,
 } from "node:fs";
@@ -58,15 +58,6 @@ test("npx weir runs the sources if there is no build", async () => {
   expect(await run()).toBe("sources");
 });
 
-test("npx weir keeps the checkout's Node away from the programs that it starts", async () => {
-  write("node_modules/.bin/node", "");
-  write(SOURCE, "console.log(process.env.PATH);");
-  const env = { npm_command: "exec", PATH: `${join(checkout, "node_modules/.bin")}:/usr/bin` };
-  expect(await runProgramIn(checkout, process.execPath, ["scripts/weir.mjs"], env)).toBe(
-    "/usr/bin\n",
-  );
-});
-
 test("npx weir runs the built files if they are newer than the sources", async () => {
   build();
   expect(await run()).toBe("built");
@@ -89,15 +80,44 @@ test("npx weir runs an outdated build if the packages that the sources need are 
   expect(await run()).toBe("built");
 });
 
-test("SIGKILL also ends the program that an old Node has started with the project's Node", async () => {
-  write("old.mjs", 'Object.defineProperty(process, "version", { value: "v20.19.0" });');
-  write(SOURCE, 'console.log("parent", process.ppid); setInterval(() => {}, 1000);');
-  mkdirSync(join(checkout, "node_modules/.bin"));
-  symlinkSync(process.execPath, join(checkout, "node_modules/.bin/node"));
-  const weir = new RunningProcess(process.execPath, ["--import=./old.mjs", "scripts/weir.mjs"], {
+test("npx weir sets up a checkout that has no packages", async () => {
+  rmSync(join(checkout, "node_modules"), { recursive: true });
+  write(
+    "scripts/setup.mjs",
+    'import { mkdirSync } from "node:fs";\nmkdirSync("node_modules/rolldown", { recursive: true });',
+  );
+  expect(await run()).toBe("sources");
+});
+
+test.each([
+  ["24.24.0", 1],
+  ["26.14.9", 1],
+  ["26.15.0", 0],
+  ["27.0.0", 0],
+])("with Node %s, npx weir exits with %i", async (version, code) => {
+  write("node.mjs", `Object.defineProperty(process.versions, "node", { value: "${version}" });`);
+  const weir = new RunningProcess(process.execPath, ["--import=./node.mjs", "scripts/weir.mjs"], {
     cwd: checkout,
   });
-  await weir.line(new RegExp(`parent .*${weir.child.pid}`));
-  // `end` waits for the output to close, which the program holds open while it runs.
-  expect(await weir.end("SIGKILL")).toBe("SIGKILL");
+  expect(await weir.exited).toBe(code);
+  expect(weir.stderr.includes(`needs Node 26.15 or newer, but this is ${version}`)).toBe(
+    code === 1,
+  );
 });
+
+test.each([
+  { system: "has libatomic", status: 0, given: "/app", expected: "/app" },
+  { system: "lacks libatomic", status: 127, given: "/app", expected: "/app:HOME/lib" },
+  { system: "lacks libatomic", status: 127, given: "", expected: "HOME/lib" },
+])(
+  "if the system $system, the tarball's command turns the library path $given into $expected",
+  async ({ status, given, expected }) => {
+    const home = realpathSync(checkout);
+    cpSync(repositoryFile("packaging/linux/weir"), join(home, "bin/weir"));
+    for (const folder of ["lib", "libexec"]) mkdirSync(join(home, folder));
+    const node = `#!/bin/sh\n[ "$1" = --version ] && exit ${status}\nprintf %s "$LD_LIBRARY_PATH"`;
+    writeFileSync(join(home, "libexec/node"), node, { mode: 0o755 });
+    const path = await runProgramIn(home, "sh", ["bin/weir"], { LD_LIBRARY_PATH: given });
+    expect(path).toBe(expected.replace("HOME", home));
+  },
+);

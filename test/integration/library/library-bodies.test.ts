@@ -16,12 +16,9 @@ type ReceivedBody = readonly [type: string | undefined, length: string | undefin
 function receivedBodyOf({ headers, body }: EchoedRequest): ReceivedBody {
   const { "content-type": type, "content-length": length } = headers;
   if (length !== undefined) expect(Number(length)).toBe(Buffer.byteLength(body));
-  // Normalize the form: the boundary is random, and Node 22 omits the final line break.
+  // Normalize the form: the boundary is random.
   const boundary = /boundary=(.*)/.exec(type ?? "")?.[1] ?? "no boundary";
-  const text = body
-    .replaceAll(boundary, "B")
-    .replaceAll("\r\n", "|")
-    .replace(/--B--\|$/, "--B--");
+  const text = body.replaceAll(boundary, "B").replaceAll("\r\n", "|");
   return [type?.replace(boundary, "B").toLowerCase(), length && "known", text];
 }
 
@@ -31,7 +28,7 @@ const FORM = "multipart/form-data; boundary=b";
 const FORM_TEXT =
   '--B|Content-Disposition: form-data; name="note"||zwölf|' +
   '--B|Content-Disposition: form-data; name="file"; filename="a.txt"|' +
-  "Content-Type: text/css||hello|--B--";
+  "Content-Type: text/css||hello|--B--|";
 
 function filled<T extends FormData | UndiciForm>(form: T): T {
   form.append("note", "zwölf");

@@ -8,7 +8,6 @@ const PROGRAM = fileURLToPath(new URL("../../support/mesh/host-program.ts", impo
 /** Dependencies add these keys for their own use. */
 const PRIVATE_GLOBALS = ["globalThis.__zod_globalConfig", "globalThis.__zod_globalRegistry"];
 
-// all-runtimes.release.test.ts repeats this test on older versions of Node.
 test("the library leaves its process unchanged, also when a Route has a regular expression", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");

@@ -180,9 +180,7 @@ test("mesh.pick waits for an endpoint and counts the request as in flight until 
   expect(first.load.inFlight).toBe(1);
   await registerEndpoint(address, "b", 8_081);
   await waitUntil("b is known", async () => {
-    const pick = await mesh.pick("orders", { tried: [first] });
-    // Node 22, which also runs this file, cannot parse a `using` declaration.
-    pick[Symbol.dispose]();
+    using pick = await mesh.pick("orders", { tried: [first] });
     return pick.id === "b";
   });
   first.end("success");

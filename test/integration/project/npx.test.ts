@@ -39,7 +39,3 @@ test.each(IN_THE_CLONE)(
     expect(unwarned.map((section) => section.split("\n")[0])).toEqual([]);
   },
 );
-
-test("no page puts the clone's own Node on the PATH", () => {
-  expect(PAGES.filter((page) => /PATH=.*node_modules/.test(read(page)))).toEqual([]);
-});

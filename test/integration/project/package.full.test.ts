@@ -21,7 +21,7 @@ const IMPORT = 'import("weir-mesh").catch(({ code, message }) => console.log(cod
 
 /** A preload module that makes Node report an unsupported old version. */
 const OLD_NODE =
-  'data:text/javascript,Object.defineProperty(process,"versions",{value:{...process.versions,node:"22.18.0"}})';
+  'data:text/javascript,Object.defineProperty(process,"versions",{value:{...process.versions,node:"26.14.0"}})';
 
 /** Pinned, so that an upstream release cannot break the build. */
 const OTHER_PACKAGES = [
@@ -241,28 +241,21 @@ test("the manual's app.mjs starts and stops outside a cluster, as in pm2's fork 
 
 test("importing the package in an unsupported Node version fails with a clear message", async () => {
   const said = await runProgramIn(folder, process.execPath, ["--import", OLD_NODE, "-e", IMPORT]);
-  expect(said).toMatch(/^NODE_TOO_OLD weir-mesh needs Node 22\.19 or newer, this is 22\.18\.0: /);
+  expect(said).toMatch(
+    /^NODE_TOO_OLD weir-mesh needs Node 26\.15 or newer, but this is 26\.14\.0: /,
+  );
 });
-
-test.each(["23.11.0", "24.0.2"])(
-  "the library refuses Node %s, in which its HTTP/2 requests fail",
-  async (version) => {
-    const pretend = OLD_NODE.replace("22.18.0", version);
-    const said = await runProgramIn(folder, process.execPath, ["--import", pretend, "-e", IMPORT]);
-    expect(said).toMatch(/^NODE_TOO_OLD weir-mesh needs Node .*24\.1 or newer/);
-  },
-);
 
 test("an outdated Node installed on this machine gets a clear version error", async () => {
   const candidates = ["/usr/bin/node", "/usr/local/bin/node"].filter((path) => existsSync(path));
   for (const candidate of candidates) {
     const version = await runProgramIn(folder, candidate, ["-p", "process.versions.node"]);
-    if (Number.parseInt(version, 10) >= 22) continue;
+    if (Number.parseInt(version, 10) >= 26) continue;
     expect(await runProgramIn(folder, candidate, ["-e", IMPORT])).toMatch(
       /^NODE_TOO_OLD weir-mesh needs/,
     );
     await expect(runProgramIn(folder, candidate, [weir, "version"])).rejects.toThrow(
-      "needs Node 22.19",
+      "needs Node 26.15",
     );
   }
 });

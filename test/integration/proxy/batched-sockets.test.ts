@@ -101,8 +101,7 @@ describe.each(["TCP", "TLS"])("a %s socket in a busy process", (kind) => {
       readBorrowedBytes(socket, (bytes) => {
         received += bytes;
       });
-      // Node 26 destroys the socket itself, whereas earlier versions only report the error.
-      socket.on("error", (error) => socket.destroy(error));
+      socket.on("error", () => undefined);
       peer.on("error", () => undefined).write("last words");
       writeSync(Reflect.get(peer, "_handle").fd, "not a TLS record");
       await new Promise((resolve) => socket.on("close", resolve));

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { type PeerCertificate, connect as tlsConnect } from "node:tls";
+import { checkServerIdentity, type PeerCertificate, connect as tlsConnect } from "node:tls";
 import type {
   CertificateFacts,
   PortInspector,
@@ -10,7 +10,6 @@ import { hostOf, splitHostPort } from "../../../shared/core/host-port.ts";
 import { readTextFile } from "../../../shared/files/text-file.ts";
 import { type HttpResponse, sendHttpRequest } from "../../../shared/http/http-request.ts";
 import { dial } from "../../../shared/listener/dial.ts";
-import { checkServerName } from "../../../shared/listener/tls-options.ts";
 import { systemNetwork } from "../../../shared/network/local-network.ts";
 import { listAnnouncedAgents } from "../../../shared/process/announced-agents.ts";
 import { clientSecureContext } from "../../../shared/tls/client-context.ts";
@@ -155,7 +154,7 @@ async function certificate(
     names: peer.subjectaltname ?? nameOf(peer.subject),
     validFromMs: Date.parse(peer.valid_from),
     validUntilMs: Date.parse(peer.valid_to),
-    hostProblem: checkServerName(serverName, peer)?.message ?? "",
+    hostProblem: checkServerIdentity(serverName, peer)?.message ?? "",
     trustProblem: NOT_ABOUT_TRUST.some((code) => problem.includes(code)) ? "" : problem,
   };
 }

@@ -70,7 +70,7 @@ function connectionOf({ remoteAddress, remotePort, localAddress }: Socket): stri
 
 /**
  * Performs TLS handshakes with one TLS server per set of certificates. Node's `SNICallback` is not used: it accepts
- * only one certificate of a pair, and Node 22 also offers the default certificate if its key type differs.
+ * only one certificate of a pair.
  */
 function handshakes(
   admission: AdmissionQueues,

@@ -3,7 +3,6 @@ import { connect, isIP, type Socket } from "node:net";
 import { hostname } from "node:os";
 import type { SMTPTransportOptions } from "nodemailer";
 import { splitHostPort } from "../../../../shared/core/host-port.ts";
-import { ipv6CheckOptions } from "../../../../shared/listener/tls-options.ts";
 import { errorText } from "../../../../shared/network/error-text.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
 import { clientSecureContext } from "../../../../shared/tls/client-context.ts";
@@ -162,7 +161,6 @@ function transportOptions({ server, user, password, ...more }: MailServer): SMTP
     ...(user !== undefined && { auth: { user, pass: password ?? "" } }),
     tls: {
       secureContext: clientSecureContext({ ca }),
-      ...ipv6CheckOptions(host),
       ...(serverName && { servername: serverName }),
     },
     // nodemailer counts the wait for the greeting towards the connection timeout.

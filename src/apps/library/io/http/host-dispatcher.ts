@@ -6,7 +6,7 @@ function globalDispatcher(version: 1 | 2): Dispatcher | undefined {
   return Reflect.get(globalThis, Symbol.for(`undici.globalDispatcher.${version}`));
 }
 
-/** The platform's fetch and older copies of undici use handlers with other method names. */
+/** Older copies of undici use handlers with other method names. */
 export function isLegacyHandler(handler: Dispatcher.DispatchHandler): boolean {
   return handler.onRequestStart === undefined;
 }

@@ -110,7 +110,7 @@ export class Http2Attempt implements Handler {
     const { stream } = message as { stream: ClientHttp2Stream };
     this.#stream = stream;
     stream.on("error", () => undefined);
-    // Node 22 emits no `removeListener` event for the last listener of a stream.
+    // Keep undici's `data` listener until the attempt is over, so that it receives the buffered end of the body.
     const off = stream.off;
     stream.off = (event: string, listener: () => void) =>
       event === "data" && !this.#isOver ? stream : off.call(stream, event, listener);

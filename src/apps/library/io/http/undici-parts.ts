@@ -1,6 +1,6 @@
 /**
  * The parts of undici that the library uses. Import only types from "undici" itself: loading its main module irreversibly
- * installs a global dispatcher, which on older Node versions replaces the one of the application's own `fetch`.
+ * installs a global dispatcher, which the application's own `fetch` would then use.
  */
 
 import type * as undici from "undici";
