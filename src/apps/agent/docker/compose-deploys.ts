@@ -59,7 +59,9 @@ export class ComposeDeploys {
       while (called.awaitsStopSignal && clock.nowMs() < Math.min(untilMs, lastMs) && isNeeded())
         await pause(clock, CHECK_MS);
     };
-    const stillServes = (): boolean => !called.isPaused && !this.#hasLostDependency(called);
+    // No pause can save the requests to a container that leaves the mesh, and its dependencies may be gone already.
+    const stillServes = (): boolean =>
+      !called.isPaused && !this.#hasLostDependency(called) && !this.isLeavingMesh(called);
     await waitWhile(
       () => stillServes() && this.#groupOf(called, () => true).length > 0,
       startMs + CALLER_LAG_MS,
