@@ -46,7 +46,7 @@ features: registries
   expect(violation).toBeUndefined();
 });
 
-test("a future-dated instance is ready only when a replica that hears of it through a peer has it [full]", async () => {
+test("a future-dated instance is ready only when a replica that hears of it through a peer has it", async () => {
   const text = `replicaCount: 3
 agentCount: 1
 clientCount: 5
