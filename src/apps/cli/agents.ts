@@ -3,7 +3,6 @@ import type { AgentSummary, ControlPlaneApi } from "../../api/control-plane-api.
 import type { ClusterSummary } from "../../replication/cluster-status.ts";
 import { formatCountOf } from "../../shared/core/counted.ts";
 import { formatDuration } from "../../shared/core/duration-text.ts";
-import { clusterOf } from "./cluster-of.ts";
 import { addClientOptions, type ConnectionOptions, withApi } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
@@ -77,9 +76,9 @@ export function defineAgents(
 
 async function ask(
   api: ControlPlaneApi,
-): Promise<{ cluster: ClusterSummary | undefined; own: AgentSummary[] }> {
+): Promise<{ cluster: ClusterSummary; own: AgentSummary[] }> {
   const { agents: own } = await api.admin.listAgents({});
-  return { cluster: await clusterOf(api), own };
+  return { cluster: await api.admin.listMembers({}), own };
 }
 
 function print(context: CliContext, options: AgentsOptions, agents: readonly AgentSummary[]): void {

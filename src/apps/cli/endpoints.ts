@@ -14,7 +14,6 @@ import {
   findInstanceReport,
   type ReportedStatus,
 } from "../../shared/core/status-report.ts";
-import { unlessUnimplemented } from "./cluster-of.ts";
 import {
   addClientOptions,
   type ConnectionOptions,
@@ -87,8 +86,7 @@ async function showLocal(
   const label = options.label ?? NO_METADATA;
   let external: ExternalServiceSummary | undefined;
   const { list, decided, reported } = await withApi(context, options, async (api) => {
-    const fetchReported = () =>
-      unlessUnimplemented(api.status.getReportedStatus({ namespace, service }));
+    const fetchReported = () => api.status.getReportedStatus({ namespace, service });
     const list = await waitForHealthyInstances(context.clock, options.wait ?? 0, async () => {
       const request = { namespace, service, metadata: label };
       const { instances } = await api.registry.listInstances(request);

@@ -146,7 +146,7 @@ async function ask(
   if (agent === undefined) {
     return withApi(context, options, async (api) => {
       const response = await api.discovery.explain({ namespace, service, key: client ?? "" });
-      // An older server lacks this call, and the call needs the `list` permission. The rest is useful without it.
+      // This call needs the `list` permission. The rest is useful without it.
       const reported = await api.status
         .getReportedStatus({ namespace, service })
         .catch((error) => void ignoreLookupError(error));

@@ -74,7 +74,7 @@ function summarize(
   return summarizeExternal({ ...name, resources });
 }
 
-/** Commands must still show registered services if the server is too old for the kind, or lacks its resources. */
+/** Commands must still show registered services if the server lacks its resources. */
 function asUnknown(error: unknown): undefined {
   if (!(error instanceof MeshError)) throw error;
   return undefined;

@@ -100,10 +100,7 @@ function redundancyLines({ redundancy }: ClusterSummary): string[] {
   const { survivesLoss, reason, toleratedFailures, faults } = redundancy;
   return [
     `would survive the loss of any one machine: ${survivesLoss ? "yes" : `no: ${reason}`}`,
-    // Omit the line for older releases, which do not report `toleratedFailures`.
-    ...(survivesLoss && toleratedFailures === 0
-      ? []
-      : [`machine failures tolerated: ${toleratedFailures}`]),
+    `machine failures tolerated: ${toleratedFailures}`,
     // If the cluster would not survive a loss, `reason` above already describes the first fault.
     ...faults.slice(survivesLoss ? 0 : 1).map(({ description, fix }) => `${description}; ${fix}`),
   ];

@@ -9,8 +9,7 @@ export interface ReplicaResponses<T> {
   readonly failures: readonly { readonly id: string; readonly reason: string }[];
 }
 
-export function otherLiveReplicas(cluster: ClusterSummary | undefined): ClusterMember[] {
-  const members = cluster?.members ?? [];
+export function otherLiveReplicas({ members }: ClusterSummary): ClusterMember[] {
   return members.filter(({ isSelf, state }) => !isSelf && state !== "dead" && state !== "left");
 }
 

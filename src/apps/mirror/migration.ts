@@ -2,7 +2,7 @@ import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
 import { withFailover } from "../../client/failover.ts";
 import { consulNameToServiceName } from "../../shared/core/consul-names.ts";
 import { type Instance, NO_METADATA } from "../../shared/core/instance.ts";
-import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
 import { MIRROR_KIND, type MirrorSpec, parseMirrorPath } from "../../shared/core/mirror-task.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { MigrationConfig, MirrorSettings } from "./config.ts";
@@ -22,13 +22,6 @@ import { Mirror, type MirrorDependencies, mirroredServices } from "./start.ts";
 const POLL_MS = 5_000;
 
 const PROGRESS_MS = 1_000;
-
-/** The errors for a `Mirror` resource that does not exist, or whose kind an older replica does not know. */
-const NO_RECORD: ReadonlySet<MeshErrorCode> = new Set([
-  "RESOURCE_NOT_FOUND",
-  "INVALID_ARGUMENT",
-  "UNIMPLEMENTED",
-]);
 
 export const REGISTRY_NAMES = { consul: "Consul", eureka: "Eureka" } as const;
 
@@ -195,7 +188,7 @@ async function recordedPairs(
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     // The removal continues, because a token for one namespace may remove entries but cannot read the record.
-    if (!NO_RECORD.has(error.code))
+    if (error.code !== "RESOURCE_NOT_FOUND")
       log.warn(
         { problem: error.message },
         `cannot read the Mirror ${namespace}/${registry}, so drains may keep waiting for it; repeat the removal as an operator`,

@@ -41,9 +41,9 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
     reviewCallers: () => Promise.resolve({ differences: [], truncated: false, otherReplicas: [] }),
     reviewRoute: () => Promise.resolve({ warnings: [], otherReplicas: [] }),
   } satisfies ControlPlaneApi["routes"];
-  /** By default fails with UNIMPLEMENTED, like a server of an older release. */
+  /** Fails by default, so that commands fall back to the local agents. */
   taps: ControlPlaneApi["taps"] = {
-    tap: () => Promise.reject(new MeshError("UNIMPLEMENTED", "no such call")),
+    tap: () => Promise.reject(new MeshError("INTERNAL", "no tap is set up")),
   };
   status: ControlPlaneApi["status"] = {
     getReportedStatus: async () => ({

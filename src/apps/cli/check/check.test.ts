@@ -110,13 +110,6 @@ describe("in a cluster", () => {
     expect(ids()).not.toContain("nats-sync-interval");
     expect(json().summary.checked).toContain("nats-sync-interval");
   });
-
-  test("cluster checks are skipped for a server that is too old to report its cluster", async () => {
-    cli.api.admin.listMembers = () => Promise.reject(new MeshError("UNIMPLEMENTED", "what?"));
-    expect(await cli.run("check -o json")).toBe(0);
-    expect(json().summary.notChecked).toContain("member-dead");
-    expect(json().summary.checked).toContain("single-instance");
-  });
 });
 
 test("weir check exits with 0 for a healthy mesh, and reports what it checked", async () => {
@@ -260,22 +253,6 @@ test("weir check does not fail if a service disappears between two API calls", a
   };
   expect(await cli.run("check -o json")).toBe(0);
   expect(json().findings).toEqual([]);
-});
-
-test("weir check skips the rules for which an older server reports no data", async () => {
-  const { process: _, stateDirectory: __, ...older } = cli.api.state;
-  cli.api.state = {
-    ...older,
-    process: undefined,
-    stateDirectory: undefined,
-    usage: [],
-    listeners: [],
-    wallMs: 0,
-  };
-  expect(await cli.run("check -o json")).toBe(0);
-  expect(json().summary.notChecked).toEqual(
-    expect.arrayContaining(["limit-near", "heap-near-limit", "clock-offset", "disk-nearly-full"]),
-  );
 });
 
 test("weir check -n checks only the services of that namespace", async () => {

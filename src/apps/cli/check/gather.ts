@@ -13,7 +13,6 @@ import { NO_METADATA } from "../../../shared/core/instance.ts";
 import { isThisMachine } from "../../../shared/core/loopback.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
-import { clusterOf, unlessUnimplemented } from "../cluster-of.ts";
 import type { CliContext } from "../context.ts";
 import { fetchExternalServices, withoutReplaced } from "../external-services.ts";
 import { fetchOperatorPolicies } from "../policy/operator-policies.ts";
@@ -145,7 +144,7 @@ async function gatherControlPlane(context: Context, question: CheckScope): Promi
     // The first call also opens the connection; the second one measures the round trip.
     facts.server = await api.admin.getStatus({});
     facts.clock = await gatherClock(context, api);
-    facts.cluster = await clusterOf(api);
+    facts.cluster = await api.admin.listMembers({});
     facts.agents = (await api.admin.listAgents({})).agents;
     facts.externalServices = await fetchExternalServices(api, question.namespace);
     facts.services = withoutReplaced(
@@ -153,11 +152,9 @@ async function gatherControlPlane(context: Context, question: CheckScope): Promi
       facts.externalServices,
     );
     facts.alarms = await gatherAlarms(api, question.namespace);
-    const callers = api.admin.listCallers({ namespace: question.namespace, service: "" });
-    facts.callers = (await unlessUnimplemented(callers))?.services;
-    facts.reported = await unlessUnimplemented(
-      api.status.getReportedStatus({ namespace: question.namespace, service: "" }),
-    );
+    const scope = { namespace: question.namespace, service: "" };
+    facts.callers = (await api.admin.listCallers(scope)).services;
+    facts.reported = await api.status.getReportedStatus(scope);
     facts.regions = await gatherRegions(api, question.namespace);
     facts.maintenance = await gatherMaintenance(api, question.namespace);
     facts.callerSupport = await gatherCallerSupport(api, question.connect, question.namespace);
@@ -176,7 +173,7 @@ async function gatherRegions(
   api: ControlPlaneApi,
   namespace: string,
 ): Promise<CheckFacts["regions"]> {
-  const listing = await unlessUnimplemented(api.regions.listRegions({})).catch((error: unknown) => {
+  const listing = await api.regions.listRegions({}).catch((error: unknown) => {
     // Other rules report why the replica lacks its resources.
     if (error instanceof MeshError && error.code === "NOT_SYNCED") return undefined;
     throw error;
@@ -191,7 +188,7 @@ async function gatherRegions(
   }));
 }
 
-/** Ignores errors, because an older server lacks the method, and a caller with rights for one namespace may not call it. */
+/** Ignores errors, because a caller with rights for one namespace may not call it. */
 async function gatherMaintenance(
   api: ControlPlaneApi,
   namespace: string,
@@ -223,23 +220,19 @@ async function gatherAlarms(
   api: ControlPlaneApi,
   namespace: string,
 ): Promise<CheckFacts["alarms"]> {
-  const report = await unlessUnimplemented(api.admin.listAlarms({}));
+  const report = await api.admin.listAlarms({});
   const isAsked = ({ rule, subject }: ReportedAlarm): boolean =>
     namespace === "" ||
     !rule.startsWith("service-") ||
     (subject.includes("/") ? subject.startsWith(`${namespace}/`) : namespace === DEFAULT_NAMESPACE);
-  return report && { ...report, alarms: report.alarms.filter(isAsked) };
+  return { ...report, alarms: report.alarms.filter(isAsked) };
 }
 
-async function gatherClock(
-  { clock }: Context,
-  api: ControlPlaneApi,
-): Promise<ClockFacts | undefined> {
+async function gatherClock({ clock }: Context, api: ControlPlaneApi): Promise<ClockFacts> {
   const startMs = clock.nowMs();
   const wallMs = clock.wallMs();
   const state = await api.admin.getStatus({});
   const tripMs = clock.nowMs() - startMs;
-  if (state.wallMs === 0) return undefined;
   return { offsetMs: state.wallMs - (wallMs + tripMs / 2), uncertaintyMs: tripMs / 2 };
 }
 

@@ -31,11 +31,9 @@ export function defineRevoke(command: Command, context: CliContext): void {
 
 async function revoke(context: CliContext, name: string, options: RevokeOptions): Promise<void> {
   const { all = false, dryRun = false } = options;
-  const response = await withApi(context, options, async ({ identity }) => {
-    // Older replicas ignore --all and --dry-run, and would revoke anyway. `listHolders` fails on such replicas first.
-    if (all || dryRun) await identity.listHolders({});
-    return identity.revoke({ name, all, validateOnly: dryRun });
-  });
+  const response = await withApi(context, options, ({ identity }) =>
+    identity.revoke({ name, all, validateOnly: dryRun }),
+  );
   const { ids } = response;
   const done = `${name} ${dryRun ? "would be" : "is"} revoked${ids.length > 0 ? `: ${ids.join(", ")}` : ""}`;
   if (options.output === "json") printJson(context, { revoked: name, ...response, all, dryRun });

@@ -1,6 +1,6 @@
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { policyKey } from "../../../routing/core/service-policy.ts";
-import { MeshError, type MeshErrorCode } from "../../../shared/core/mesh-error.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 
 /** Balancing policies set by operators, which override the policies that instances register. */
@@ -8,9 +8,6 @@ export interface OperatorPolicies {
   /** `undefined` if no operator has set a policy. */
   of(name: { readonly namespace: string; readonly service: string }): string | undefined;
 }
-
-/** Errors that are treated as "no policies": old servers lack the API, and a caller may lack the permission. */
-const NONE_TO_SHOW: ReadonlySet<MeshErrorCode> = new Set(["UNIMPLEMENTED", "PERMISSION_DENIED"]);
 
 /** @param namespace empty for every namespace */
 export async function fetchOperatorPolicies(
@@ -24,7 +21,8 @@ export async function fetchOperatorPolicies(
       balancing.set(policyKey(policy), policy.balancing);
     }
   } catch (error) {
-    if (!(error instanceof MeshError) || !NONE_TO_SHOW.has(error.code)) throw error;
+    // A caller without the permission sees no policies.
+    if (!(error instanceof MeshError) || error.code !== "PERMISSION_DENIED") throw error;
   }
   return { of: ({ namespace: space, service }) => balancing.get(serviceKey(space, service)) };
 }

@@ -3,10 +3,7 @@ import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { ServicePolicy } from "../../../routing/core/service-policy.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { MISSING_RESOURCE_ETAG, splitResourceKey } from "../../../shared/core/resource.ts";
-import {
-  isBalancingOnlyPolicy,
-  type Revision,
-} from "../../control-plane/resources/core/revision.ts";
+import type { Revision } from "../../control-plane/resources/core/revision.ts";
 import { addClientOptions, type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
@@ -54,18 +51,14 @@ async function importOne(
   const name = splitResourceKey(key);
   const { balancing = "" } = JSON.parse(spec) as { balancing?: string };
   const policy = { namespace: name.namespace, service: name.name, balancing };
-  const unstored = { etag: MISSING_RESOURCE_ETAG, ...SET_BY_SERVER };
-  const change = { validateOnly: dryRun, requestId: context.newId() };
   try {
-    // Servers of release 0.1 have only the policy API, not the resource API.
-    const { warning } = await (isBalancingOnlyPolicy({ key, spec })
-      ? api.policies.applyPolicy({ policy: { ...policy, ...unstored }, ...change })
-      : api.resources.applyResources({
-          resources: [{ name, spec, ...unstored }],
-          sources: [],
-          imported: true,
-          ...change,
-        }));
+    const { warning } = await api.resources.applyResources({
+      resources: [{ name, spec, etag: MISSING_RESOURCE_ETAG, ...SET_BY_SERVER }],
+      sources: [],
+      imported: true,
+      validateOnly: dryRun,
+      requestId: context.newId(),
+    });
     return { kind: name.kind, policy, outcome: "imported", warning };
   } catch (error) {
     const isThere = error instanceof MeshError && error.code === "ETAG_MISMATCH";

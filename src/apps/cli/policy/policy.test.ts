@@ -1,6 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import { aStoredPolicy } from "../../../../test/support/cli/fake-policy-api.ts";
+import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { MISSING_RESOURCE_ETAG } from "../../../shared/core/resource.ts";
 
 let cli: FakeCli;
 const orders = { namespace: "default", service: "orders", balancing: "peak_ewma" };
@@ -117,7 +119,12 @@ test("`weir policy delete` and `weir policy rollback` print what they changed", 
 
 test("`weir policy import` never replaces an existing policy", async () => {
   cli.kept = [orders, { ...orders, service: "carts" }];
-  cli.api.policies.present = [aStoredPolicy(orders)];
+  const applyResources: typeof cli.api.resources.applyResources = async ({ resources: [one] }) => {
+    if (one?.name?.name === "orders" && one.etag === MISSING_RESOURCE_ETAG)
+      throw new MeshError("ETAG_MISMATCH", "it exists");
+    return { changes: [], warning: "" };
+  };
+  Object.assign(cli.api.resources, { applyResources });
   expect(await cli.run("policy import state/policies")).toBe(0);
   expect(cli.out).toContain("imported 1 policy from state/policies");
   expect(cli.said).toContain("default/orders has a policy already");

@@ -8,7 +8,6 @@ import { hasMetadata } from "../../../shared/core/has-metadata.ts";
 import { type Metadata, NO_METADATA } from "../../../shared/core/instance.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { splitImportKey } from "../../../shared/core/regions.ts";
-import { unlessUnimplemented } from "../cluster-of.ts";
 import { type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { formatPairs } from "../filters.ts";
@@ -28,7 +27,7 @@ export async function fetchImports(
   api: ControlPlaneApi,
   request: ListImportsRequest,
 ): Promise<ImportedService[]> {
-  return (await unlessUnimplemented(api.regions.listImports(request)))?.imports ?? [];
+  return (await api.regions.listImports(request)).imports;
 }
 
 export function importNote({

@@ -4,7 +4,6 @@ import type { CallerDifference, ReviewedResource } from "../../../gen/weir/v1/ro
 import { isReviewedKind } from "../../../routing/core/caller-support.ts";
 import { ROUTE_KIND } from "../../../routing/core/route-spec.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
-import { unlessUnimplemented } from "../cluster-of.ts";
 import { type AccessOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { batchesOf } from "./batches.ts";
@@ -59,10 +58,7 @@ async function askReplica(
     for (const address of response.otherReplicas) otherReplicas.add(address);
   }
   for (const batch of batchesOf(resources)) {
-    const response = await unlessUnimplemented(
-      routes.reviewCallers({ namespace: "", resources: batch }, timeoutMs),
-    );
-    if (response === undefined) return;
+    const response = await routes.reviewCallers({ namespace: "", resources: batch }, timeoutMs);
     differences.push(...response.differences);
     // ReviewRoute words a Route's differences identically, so the set keeps each of them once.
     for (const { settings, service, warning } of response.differences)

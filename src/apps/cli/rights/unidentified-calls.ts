@@ -1,5 +1,4 @@
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
-import { clusterOf } from "../cluster-of.ts";
 import { type ConnectionOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { otherLiveReplicas, queryOtherReplicas } from "../other-replicas.ts";
@@ -25,7 +24,7 @@ export async function unidentifiedCalls(
   const [own, cluster] = await withApi(
     context,
     options,
-    async (api) => [await ask(api), await clusterOf(api)] as const,
+    async (api) => [await ask(api), await api.admin.listMembers({})] as const,
   );
   const { responses, failures } = await queryOtherReplicas(
     context,

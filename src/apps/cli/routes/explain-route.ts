@@ -48,7 +48,7 @@ export function fetchRouteExplanation(
 
 /** The endpoints can still be explained without routes. */
 function ignoreUnavailableRoutes(error: unknown): undefined {
-  const codes = ["UNIMPLEMENTED", "SERVICE_NOT_FOUND", "PERMISSION_DENIED"];
+  const codes = ["SERVICE_NOT_FOUND", "PERMISSION_DENIED"];
   if (error instanceof MeshError && codes.includes(error.code)) return undefined;
   throw error;
 }

@@ -1,6 +1,5 @@
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { GetRolloutRequest, RolloutStatus } from "../../../gen/weir/v1/route.ts";
-import { labelsText } from "../../../routing/core/label-subset.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import type { CliContext } from "../context.ts";
@@ -48,13 +47,7 @@ export class ReleaseWatch {
     const { rollout } = await this.#api.getRollout(this.#name);
     if (rollout === undefined)
       throw new MeshError("PROTOCOL_VIOLATION", "the response has no rollout");
-    const to = labelsText(Object.fromEntries(this.#name.to));
-    // A replica of an earlier release ignores `to`.
-    if (to === "" || rollout.to === to) return rollout;
-    throw new MeshError(
-      "RESOURCE_NOT_FOUND",
-      `the latest rollout is to ${rollout.to}, not to ${to}`,
-    );
+    return rollout;
   }
 
   /** @param wanted the states that the action should bring about */

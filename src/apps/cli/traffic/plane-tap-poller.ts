@@ -2,11 +2,7 @@ import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import { MeshError, type MeshErrorCode } from "../../../shared/core/mesh-error.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import { type TapBatch, type TapQuery, tapBatchWithGap } from "../../../telemetry/core/tap/tap.ts";
-import {
-  type ConnectionOptions,
-  connectToAnyReplica,
-  controlPlaneAddresses,
-} from "../connection.ts";
+import { type ConnectionOptions, connectToAnyReplica } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 
 const RETRY_MS = 1_000;
@@ -23,7 +19,6 @@ export class ControlPlaneTapPoller {
   readonly #context: CliContext;
   readonly #options: ConnectionOptions;
   readonly #query: TapQuery;
-  #servers: readonly string[];
   #api: ControlPlaneApi | undefined;
   #hasPolled = false;
 
@@ -31,7 +26,6 @@ export class ControlPlaneTapPoller {
     this.#context = context;
     this.#options = options;
     this.#query = query;
-    this.#servers = controlPlaneAddresses(context, options);
   }
 
   /** @throws MeshError */
@@ -55,23 +49,8 @@ export class ControlPlaneTapPoller {
     this.#api = undefined;
   }
 
-  /** Polls a replica. On UNIMPLEMENTED tries the next replica, which may already be upgraded. */
-  async #poll(triesLeft = this.#servers.length): Promise<TapBatch> {
-    this.#api ??= await connectToAnyReplica(this.#context, {
-      ...this.#options,
-      server: this.#servers,
-    });
-    try {
-      return await this.#api.taps.tap(this.#query);
-    } catch (error) {
-      if (!(error instanceof MeshError) || error.code !== "UNIMPLEMENTED") throw error;
-      if (triesLeft === 1) throw new MeshError("UNIMPLEMENTED", TOO_OLD, { cause: error });
-      this.close();
-      this.#servers = [...this.#servers.slice(1), ...this.#servers.slice(0, 1)];
-      return this.#poll(triesLeft - 1);
-    }
+  async #poll(): Promise<TapBatch> {
+    this.#api ??= await connectToAnyReplica(this.#context, this.#options);
+    return this.#api.taps.tap(this.#query);
   }
 }
-
-const TOO_OLD =
-  "the control plane is of an earlier release, and cannot tap: upgrade it, or name an agent's admin port with --agent";

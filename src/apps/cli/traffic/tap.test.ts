@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
-import { FakeControlPlaneApi } from "../../../../test/support/cli/fake-control-plane-api.ts";
+import type { FakeControlPlaneApi } from "../../../../test/support/cli/fake-control-plane-api.ts";
 import { aTappedRequest } from "../../../../test/support/telemetry/tapped.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { NOTHING_TAPPED, type TapBatch } from "../../../telemetry/core/tap/tap.ts";
@@ -128,28 +128,18 @@ test("`weir tap` warns that requests may be missing after a long pause between p
   expect(cli.said).toMatch(/requests of the last \S+.* may be missing/);
 });
 
-test("`weir tap` skips a replica that does not support tapping", async () => {
-  const upgraded = new FakeControlPlaneApi();
-  cli.others.set("new:7400", upgraded);
-  answerPolls(upgraded, {}, SEEN);
-  expect(await cli.runToEnd("tap orders --server old:7400,new:7400")).toBe(130);
-  expect(cli.out).toBe(`${LINE} a\n`);
-});
-
 test("if the control plane cannot tap, `weir tap` polls local agents without sending the token", async () => {
   cli.probe.agents = ["127.0.0.1:40000"];
   cli.env["WEIR_TOKEN"] = "secret";
   answer(NOTHING, { ...NOTHING, requests: [WELL] });
   expect(await cli.runToEnd("tap orders")).toBe(130);
   expect(cli.out).toBe(`${LINE} 127.0.0.1:40000\n`);
-  expect(cli.said).toContain(
-    "only the agents of this machine are shown: the control plane is of an",
-  );
+  expect(cli.said).toContain("only the agents of this machine are shown: no tap is set up");
   expect(cli.access.token).toBeUndefined();
 });
 
 test.each([
-  ["tap orders", 1, "is of an earlier release, and cannot tap"],
+  ["tap orders", 1, "no tap is set up"],
   ["tap shop/", 2, "name a service"],
   ["tap orders --agent a:1 --agent-id a", 2, "cannot be used with"],
 ])("the invalid command `%s` exits with %i", async (line, exit, text) => {

@@ -70,29 +70,6 @@ test("`weir xds listeners` resolves short names in its namespace, and keeps full
   expect(cli.out).not.toContain("default/orders");
 });
 
-test.each([
-  ["-n staging", "older", '"two"'],
-  ["-n staging", "current", undefined],
-  ["-n staging", "unreachable", "the replicas were not checked"],
-  ["-n staging --workload /run/web", "current", "the replicas were not checked"],
-  ["-n default", "older", undefined],
-])("`weir xds bootstrap %s` with %s replicas warns about: %s", async (flags, state, named) => {
-  const current = aClusterMember({ id: "one", capabilities: ["xds-namespaces"] });
-  const members = state === "older" ? [current, aClusterMember()] : [current];
-  cli.api.cluster = aClusterSummary({ members });
-  if (state === "unreachable") cli.api.failure = new MeshError("UNREACHABLE", "no answer");
-  expect(await cli.run(`xds bootstrap ${flags}`)).toBe(0);
-  expect(/\((.*)\) ignore the namespace/.exec(cli.said)?.[1]).toBe(named);
-});
-
-test("`weir xds bootstrap` warns if a single server is too old for the namespace", async () => {
-  cli.api.cluster = aClusterSummary({ members: [] });
-  const reviewCallers = () => Promise.reject(new MeshError("UNIMPLEMENTED", "unknown method"));
-  Object.assign(cli.api.routes, { reviewCallers });
-  expect(await cli.run("xds bootstrap -n staging")).toBe(0);
-  expect(cli.said).toContain('("127.0.0.1:7400") ignore the namespace');
-});
-
 test("`weir xds bootstrap --token-file` takes precedence over WEIR_TOKEN", async () => {
   cli.env["WEIR_TOKEN"] = "of-the-shell";
   cli.files.set("token", "of-envoy\n");

@@ -6,7 +6,6 @@ import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { DEFAULT_NAMESPACE, isName } from "../../../shared/core/names.ts";
 import { namespaceForName, ownNamespace } from "../../../shared/core/own-namespace.ts";
 import { quoteUntrusted } from "../../../shared/core/text.ts";
-import { clusterOf } from "../cluster-of.ts";
 import {
   type AccessOptions,
   accessSettingsOf,
@@ -19,7 +18,6 @@ import {
 } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
-import { olderReplicas, warnOfOlderReplicas } from "./older-replicas.ts";
 import {
   envoyBootstrap,
   envoyIdentityBootstrap,
@@ -62,7 +60,7 @@ export function defineXds(xds: Command, context: CliContext): void {
         );
       const access = accessSettingsOf(context, options);
       const members = await membersOf(context, options);
-      const servers = replicas(controlPlaneAddresses(context, options), members ?? []);
+      const servers = replicas(controlPlaneAddresses(context, options), members);
       const bootstrap = { servers, access, id };
       if (options.envoy === true) {
         if (access.ca === SYSTEM_CA) {
@@ -79,12 +77,6 @@ export function defineXds(xds: Command, context: CliContext): void {
           "gRPC's libraries cannot send a token: give them a client certificate (--cert, --key)",
         );
       }
-      if (namespace !== undefined && namespace !== DEFAULT_NAMESPACE)
-        warnOfOlderReplicas(
-          context,
-          namespace,
-          members && (await olderReplicas(context, options, namespace, members)),
-        );
       print(context, grpcBootstrap(bootstrap, namespace));
     });
   xds
@@ -143,8 +135,6 @@ async function withIdentity(
     );
   });
   if (envoy) return envoyIdentityBootstrap(folder, id, listeners);
-  if (namespace !== undefined && namespace !== DEFAULT_NAMESPACE)
-    warnOfOlderReplicas(context, namespace, undefined);
   return grpcIdentityBootstrap(folder, id, namespace);
 }
 
@@ -153,18 +143,18 @@ function print({ terminal }: CliContext, bootstrap: object): void {
   terminal.out(`${JSON.stringify(bootstrap, undefined, 2)}\n`);
 }
 
-/** @returns `undefined` if the control plane cannot list them */
+/** @returns no members if the control plane cannot list them */
 async function membersOf(
   context: CliContext,
   options: ConnectionOptions,
-): Promise<readonly ClusterMember[] | undefined> {
+): Promise<readonly ClusterMember[]> {
   const named = controlPlaneAddresses(context, options);
   try {
-    return (await withApi(context, options, clusterOf))?.members ?? [];
+    return (await withApi(context, options, (api) => api.admin.listMembers({}))).members;
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     context.terminal.say(`${named.join(", ")} was not asked for other replicas: ${error.message}`);
-    return undefined;
+    return [];
   }
 }
 

@@ -33,7 +33,7 @@ export function importProblems(from: MirroredService, entries: StoredEntries): M
       omittedKeys &&
         `metadata that exceeds the limits of labels is not imported: ${omittedKeys.join(", ")}`,
       isTls &&
-        "this instance accepts only TLS; its service needs a BackendTls for a private CA, for Envoy if the port is TCP, and for agents of earlier releases; gRPC xDS clients and HAProxy need TLS in their own configuration",
+        "this instance accepts only TLS; its service needs a BackendTls for a private CA, and for Envoy if the port is TCP; gRPC xDS clients and HAProxy need TLS in their own configuration",
     ]),
   );
 }

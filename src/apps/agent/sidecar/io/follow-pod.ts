@@ -60,8 +60,6 @@ export function watchPodReadiness(
   };
 }
 
-/** UNIMPLEMENTED means that the replica runs an earlier release. */
-function withoutAnswer({ code, message: detail }: MeshError): PodReadiness {
-  const isOlder = code === "UNIMPLEMENTED";
-  return withoutVerdict(isOlder ? "unavailable" : "unknown", detail);
+function withoutAnswer({ message }: MeshError): PodReadiness {
+  return withoutVerdict("unknown", message);
 }
