@@ -146,9 +146,7 @@ export function shortNameOf({ service }: { readonly service: string }): string {
 }
 
 /** Returns a phrase such as `at agent web-1 and 2 more: REASON` for each reason why a failover would fail. */
-export function describeObstacles(failover: ServiceFailover): string[] {
-  // A replica of an earlier release gives only one reason.
-  const obstacles = failover.obstacles.length > 0 ? failover.obstacles : [failover];
+export function describeObstacles({ obstacles }: ServiceFailover): string[] {
   return obstacles.map((one) => `at ${agentsAndReason(one)}`);
 }
 

@@ -22,7 +22,7 @@ interface Renewal {
   readonly redial: RenewalDialer;
   triedAtMs: number;
   failures: number;
-  /** Set if the peer is an older agent. Renewal is not retried, as that agent would forward it to its application. */
+  /** Set if the peer lacks the protocol, as Envoy does. Renewal is not retried, as the peer would forward it to its application. */
   isUnsupported?: boolean;
 }
 

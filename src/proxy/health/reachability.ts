@@ -179,7 +179,7 @@ export class ReachabilityMonitor {
     const { address, port, tls } = target;
     // Probe the application through a tunnel, because clients that stay connected to a backup send no trial request.
     const isTunnel = load.isUnreachable && traffic === "tcp" && tls?.kind === "mesh";
-    // A relay accepts connections for a dead instance, and the kernel for a frozen agent. Older agents lack this probe.
+    // A relay accepts connections for a dead instance, and the kernel for a frozen agent.
     const isHandshake = tls?.kind === "backend" || (tls && acceptsForeignCallers(load.endpoint));
     const tunnel = isTunnel ? tunnelProber?.(target, timeoutMs, signal) : undefined;
     const secure =

@@ -7,12 +7,6 @@ import type { UpstreamService } from "../upstream/upstream-service.ts";
 /** Computes a keyed hash that is safe in cookies and headers. Agents with the same key get the same result. */
 export type SessionTokenSigner = (text: string) => string;
 
-/** The format of a session token. Only values in this format are copied from a request into a response. */
-const TOKEN = /^[\w-]{16}$/;
-
-/** The name of the backup cookie that keeps a token when the shared cookie is overwritten. */
-const displaced = (name: string): string => `${name}.previous`;
-
 interface Tokens {
   readonly byId: Map<string, string>;
   readonly ids: Map<string, string>;
@@ -25,8 +19,8 @@ interface Tokens {
  * token, which only agents can create, and sends the token with later requests. The token identifies the service
  * instance and not its process, so a session survives a restart of the instance.
  *
- * With the setting `cookie:home`, the token is stored in two cookies. The cookie `home` is the only one that older
- * agents use. The second cookie is specific to the service, so other services behind the same host do not overwrite it.
+ * With the setting `cookie:home`, the token is stored in two cookies: `home`, and one that is specific to the service,
+ * so that other services behind the same host do not overwrite it.
  */
 export class SessionAffinity {
   readonly #sign: SessionTokenSigner;
@@ -43,14 +37,10 @@ export class SessionAffinity {
     field: string,
   ): EndpointLoad | undefined {
     const shared = headerOrCookieValue(exchange, field);
-    // The shared cookie takes precedence, because an older agent that moves a session updates only that cookie.
     const load = this.#homeOf(service, shared);
     if (!field.startsWith("cookie:")) return load;
     const own = headerOrCookieValue(exchange, sessionCookieName(field, service.key));
-    const home =
-      load ??
-      this.#homeOf(service, own) ??
-      this.#homeOf(service, headerOrCookieValue(exchange, displaced(field)));
+    const home = load ?? this.#homeOf(service, own);
     if (home !== undefined && this.#tokenOf(service, home.endpoint.id) !== own) {
       this.begin(exchange, service, field, home);
     }
@@ -66,20 +56,10 @@ export class SessionAffinity {
       return;
     }
     const cookies = [`${name}=${token}`, `${sessionCookieName(name, service.key)}=${token}`];
-    const former = headerOrCookieValue(exchange, field);
-    if (this.#mayBeOnlyCopy(exchange, service, former))
-      cookies.push(`${displaced(name)}=${former}`);
     exchange.addHeader(
       "set-cookie",
       cookies.map((cookie) => `${cookie}; Path=/; HttpOnly`),
     );
-  }
-
-  /** Whether the shared cookie may hold the only copy of another service's token, set by an older agent. */
-  #mayBeOnlyCopy(exchange: Exchange, service: UpstreamService, token: string): boolean {
-    if (!TOKEN.test(token) || this.#tokensOf(service).ids.has(token)) return false;
-    const cookies = exchange.header("cookie");
-    return cookies.indexOf(token) === cookies.lastIndexOf(token);
   }
 
   #homeOf(service: UpstreamService, token: string): EndpointLoad | undefined {

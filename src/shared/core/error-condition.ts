@@ -1,4 +1,4 @@
-import { MeshError, type MeshErrorCode, type MeshErrorDetail } from "./mesh-error.ts";
+import { MeshError, type MeshErrorDetail } from "./mesh-error.ts";
 
 /**
  * A specific cause of an error, for code that needs more than the error's code. Servers send it as the
@@ -19,14 +19,6 @@ export type ErrorCondition =
   /** The settings are invalid. The error message lists each invalid setting on an indented line. */
   | "INVALID_SETTINGS";
 
-/** The error texts of older replicas, which send no condition. Do not update them when current messages change. */
-const OLDER_REPLICAS: readonly (readonly [ErrorCondition, MeshErrorCode, string])[] = [
-  ["TOKEN_FOR_ANOTHER_IDENTITY", "INVALID_ARGUMENT", "the token is for another identity"],
-  ["HOLDER_REVOKED", "UNAUTHENTICATED", "was revoked"],
-  ["ROOT_WITHDRAWN", "UNAUTHENTICATED", "root was withdrawn"],
-  ["EXPIRED_BEYOND_RENEWAL", "UNAUTHENTICATED", "expired more than"],
-];
-
 export function errorDetailFor(condition: ErrorCondition | undefined): MeshErrorDetail {
   return condition === undefined ? {} : { info: { condition } };
 }
@@ -36,10 +28,6 @@ export function hasErrorCondition(
   ...conditions: readonly ErrorCondition[]
 ): boolean {
   if (!(error instanceof MeshError)) return false;
-  const condition =
-    error.detail.info?.["condition"] ??
-    OLDER_REPLICAS.find(
-      ([, code, text]) => error.code === code && error.message.includes(text),
-    )?.[0];
+  const condition = error.detail.info?.["condition"];
   return conditions.some((one) => one === condition);
 }

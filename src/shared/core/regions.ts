@@ -87,7 +87,7 @@ export function targetsReplacing<Target extends Pick<FailoverTarget, "skipsTcp">
   return targets.filter(({ skipsTcp }) => !(skipsTcp && isTcp));
 }
 
-/** The access rules that an exported service enforces. Older releases do not report them. */
+/** The access rules that an exported service enforces. */
 export type ExportedAccess = readonly Partial<
   Readonly<Record<"callers" | "methods" | "paths", readonly string[] | undefined>>
 >[];

@@ -17,7 +17,7 @@ const ROUTED_FOR_MS = 60_000;
 /** The limit on tracked services with routing rules, far more than one agent calls. */
 const MAX_ROUTED = 10_000;
 
-/** Clamps a report interval that another process has sent. Older releases send 0. */
+/** Clamps a report interval that another process has sent. */
 export function clampReportSeconds(seconds: number): number {
   return Math.min(Math.max(1, seconds), MAX_REPORT_SECONDS);
 }

@@ -14,7 +14,7 @@ test("inbound and outbound traffic reports are unchanged by encoding and decodin
   expect([...trafficCodec.encode(reports)].flatMap(trafficCodec.decode)).toEqual(reports);
 });
 
-test("request counts are derived from attempt counts in a report from an earlier release", () => {
+test("request counts are derived from attempt counts in a report from an agent that counts no requests", () => {
   const message = trafficToWire([aTrafficReport({ endpoints, unavailable: 1, requests: [] })]);
   const services = message.services.map((service) => ({ ...service, countsRequests: false }));
   const [report] = trafficFromWire({ ...message, services });

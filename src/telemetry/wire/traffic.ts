@@ -170,7 +170,7 @@ function connectionsFromWire(message: ConnectionTraffic): ConnectionCounts {
   };
 }
 
-/** Returns the request counts, derived from attempts for earlier releases that do not count requests. */
+/** Returns the request counts, derived from attempts for an agent that does not count requests. */
 function requestsIn(
   message: ServiceMessage,
   endpoints: readonly EndpointTraffic[],

@@ -45,7 +45,7 @@ const WAYS: Record<string, (controlPlane: string) => Promise<Send>> = {
   },
 };
 
-/** Returns the session token that older agents store in the cookie that all services share. */
+/** Returns the session token that agents store in the cookie that all services share. */
 const tokenOf = (id: string) => createSessionSigner(undefined)(`default/${id.slice(0, 4)}/${id}`);
 
 describe.each(Object.entries(WAYS))("session cookies through %s", (_way, open) => {
@@ -87,16 +87,7 @@ describe.each(Object.entries(WAYS))("session cookies through %s", (_way, open) =
     expect(jar.get("own")).toBe("1");
   });
 
-  test("a session cookie set by an older agent stays valid, even if another service is visited first", async () => {
-    const { jar, reached } = await aBrowser();
-    for (const id of ["shop-1", "shop-2"]) {
-      jar.clear();
-      jar.set("home", tokenOf(id));
-      expect(await reached("cart", "shop")).toEqual([expect.stringMatching(/^cart/), id]);
-    }
-  });
-
-  test("an agent also sets and honours the session cookie format of older agents", async () => {
+  test("an agent also sets and honours the cookie that all services share", async () => {
     const { jar, visit, reached } = await aBrowser();
     const first = await visit("shop");
     expect(jar.get("home")).toBe(tokenOf(first));

@@ -129,30 +129,26 @@ test("a certificate renewal keeps the member's identity, and needs the previous 
   });
 });
 
-test.each([
-  ["a condition", "any words", errorDetailFor("EXPIRED_BEYOND_RENEWAL")],
-  ["an older replica's message", "it expired more than 30 days ago", {}],
-])(
-  "a member joins again if its certificate is too old to renew, as reported by %s [full]",
-  async (_, message, detail) => {
-    const cluster = await startSecureCluster();
-    const renewCertificates = () =>
-      Promise.reject(new MeshError("UNAUTHENTICATED", message, detail));
-    const member = await loadIdentity({
-      ...cluster.deps,
-      folder: join(cluster.folder, "agent"),
-      join: await cluster.token("service", ORDERS, { uses: 2 }),
-      transport: {
-        ...GRPC_TRANSPORT,
-        callWith: (address, roots, call) =>
-          callAnonymously(address, roots, (api) => call({ ...api, renewCertificates })),
-      },
-    });
-    await member.renew();
-    const { tokens } = await cluster.api().identity.getAuthority({});
-    expect(tokens).toMatchObject([{ used: 2 }]);
-  },
-);
+test("a member joins again if its certificate is too old to renew [full]", async () => {
+  const cluster = await startSecureCluster();
+  const renewCertificates = () =>
+    Promise.reject(
+      new MeshError("UNAUTHENTICATED", "any words", errorDetailFor("EXPIRED_BEYOND_RENEWAL")),
+    );
+  const member = await loadIdentity({
+    ...cluster.deps,
+    folder: join(cluster.folder, "agent"),
+    join: await cluster.token("service", ORDERS, { uses: 2 }),
+    transport: {
+      ...GRPC_TRANSPORT,
+      callWith: (address, roots, call) =>
+        callAnonymously(address, roots, (api) => call({ ...api, renewCertificates })),
+    },
+  });
+  await member.renew();
+  const { tokens } = await cluster.api().identity.getAuthority({});
+  expect(tokens).toMatchObject([{ used: 2 }]);
+});
 
 test("a member renews its certificate automatically, and can still renew an expired certificate [full]", async () => {
   const cluster = await startSecureCluster({ leafLifeMs: 5_000 });

@@ -131,12 +131,7 @@ export class AlarmMonitor {
 
   /** The alarms that each channel has sent. */
   get #told(): ReadonlyMap<string, readonly Alarm[]> {
-    // Each entry is also stored under the plain channel name, the only key that older releases look up.
-    const entries = this.channels.flatMap(({ name, key, alarms }) => [
-      [name, alarms] as const,
-      [key, alarms] as const,
-    ]);
-    return new Map(entries);
+    return new Map(this.channels.map(({ key, alarms }) => [key, alarms]));
   }
 
   /** The active alarms of the whole mesh. */
@@ -316,7 +311,7 @@ export class AlarmMonitor {
       ...this.#missing.report(clock.nowMs()),
       ...(isTelling && { told: this.#told }),
     });
-    // An empty list distinguishes this replica from an older replica, which knows nothing about incidents.
+    // Peers take an empty list as news that no incident is open, and a missing list as no news.
     this.#topic.publish({ incidents: [], ...message });
   }
 }

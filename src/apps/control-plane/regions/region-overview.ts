@@ -19,7 +19,7 @@ const MAX_OBSTACLES = 10;
 
 const UNREPORTED = {
   state: "unknown",
-  detail: "it has just started, is cut off from this replica, or runs an earlier release",
+  detail: "it has just started, or is cut off from this replica",
 };
 
 type Reports = ReturnType<StatusReports["failovers"]>;

@@ -5,7 +5,7 @@ const HOLDER = { incarnation: "a", replicas: ["10.0.0.1:7400"] };
 const RESTORED = { incarnation: "b", replicas: ["10.0.0.2:7400"] };
 const MOVED = { ...RESTORED, incarnation: "a" };
 
-test.each<[string, Claimant | undefined, number[], number[], string, boolean]>([
+test.each<[string, Claimant, number[], number[], string, boolean]>([
   [
     "a replacement waits, however long the holder was silent",
     RESTORED,
@@ -26,7 +26,6 @@ test.each<[string, Claimant | undefined, number[], number[], string, boolean]>([
     "ignore",
     true,
   ],
-  ["an earlier release is not rejected for good", undefined, [0, 8], [1, 9], "ignore", true],
   ["a copied disk is reported", MOVED, [0, 8], [1, 9], "ignore", true],
   ["a holder may move", MOVED, [0], [1, 7], "holder", false],
 ])("%s", (_, claimant, holderSeconds, claimSeconds, expected, isContested) => {

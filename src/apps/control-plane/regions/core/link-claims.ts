@@ -21,8 +21,8 @@ export interface Claimant {
 }
 
 /** A replica without a quorum may be an outdated part of the rival's own cluster, so it only delays a takeover. */
-export function canOppose(claimant: Claimant | undefined): boolean {
-  return claimant?.addresses?.length !== 0;
+export function canOppose(claimant: Claimant): boolean {
+  return claimant.addresses?.length !== 0;
 }
 
 /** `reject` and `take-over` must be stored. Only the data of the link's holder may be applied. */
@@ -46,9 +46,8 @@ export class LinkClaims {
     this.#holderAtMs = nowMs;
   }
 
-  /** @param claimant `undefined` for an earlier release, which is never rejected for good, because it cannot resume */
-  judge(link: Link, claimant: Claimant | undefined, nowMs: number): ClaimVerdict {
-    const { incarnation = "", replicas = [] } = claimant ?? {};
+  judge(link: Link, claimant: Claimant, nowMs: number): ClaimVerdict {
+    const { incarnation, replicas } = claimant;
     const isSame = incarnation === (link.incarnation ?? "");
     if (isSame && !this.#isElsewhere(link, replicas, nowMs)) {
       this.#heardFromHolder(claimant, nowMs);
@@ -56,19 +55,19 @@ export class LinkClaims {
     }
     const sinceMs = this.#noteRival(incarnation, nowMs);
     const isOpposed = this.#holderAtMs > Math.max(sinceMs + ECHO_MS, nowMs - TAKEOVER_MS);
-    const isRejected = claimant !== undefined && link.rejectedIncarnations?.includes(incarnation);
+    const isRejected = link.rejectedIncarnations?.includes(incarnation);
     if (isOpposed || isRejected) this.#contestedAtMs = nowMs;
     if (isSame || isRejected) return "ignore";
-    if (isOpposed) return claimant === undefined ? "ignore" : "reject";
+    if (isOpposed) return "reject";
     return nowMs - Math.max(sinceMs, this.#holderAtMs, this.#heardAtMs) >= TAKEOVER_MS
       ? "take-over"
       : "ignore";
   }
 
-  #heardFromHolder(claimant: Claimant | undefined, nowMs: number): void {
+  #heardFromHolder(claimant: Claimant, nowMs: number): void {
     this.#heardAtMs = nowMs;
     if (canOppose(claimant)) this.holderSeen(nowMs);
-    if (claimant?.replicas.length) this.#place = { replicas: claimant.replicas, atMs: nowMs };
+    if (claimant.replicas.length > 0) this.#place = { replicas: claimant.replicas, atMs: nowMs };
   }
 
   /** A copy of a disk has the holder's incarnation, but none of its replicas. */

@@ -26,11 +26,10 @@ const linkReport = z.object({
   standing: z.enum(["accepted", "contested", "waiting", "rejected"]).optional(),
 });
 
-/** Earlier releases send only `heard`. */
 const schema = z.object({
   heard: z.array(z.string()),
-  replicaId: z.string().optional(),
-  links: z.array(linkReport).optional(),
+  replicaId: z.string(),
+  links: z.array(linkReport),
 });
 
 type LinkReport = z.infer<typeof linkReport>;
@@ -71,7 +70,7 @@ export class RegionContacts {
    */
   share(replicaId: string, peers: TopicPeers, stateOf: (name: string) => RegionState): () => void {
     const topic = new BroadcastTopic("regions", schema, { replicaId, peers });
-    const unsubscribe = topic.subscribe(({ heard, replicaId: sender = "", links = [] }) => {
+    const unsubscribe = topic.subscribe(({ heard, replicaId: sender, links }) => {
       for (const id of heard) this.#note(id, { heardAtMs: this.#clock.nowMs() });
       if (sender !== replicaId) for (const report of links) this.#record(sender, report);
     });
@@ -119,7 +118,7 @@ export class RegionContacts {
   }
 
   /** Records the claim of an authenticated cluster to be the region. */
-  judge(region: JoinedRegion, claimant: Claimant | undefined): ClaimVerdict {
+  judge(region: JoinedRegion, claimant: Claimant): ClaimVerdict {
     const contact = this.#contactFor(region);
     this.#contacts.set(region.id, contact);
     const verdict = contact.claims.judge(region, claimant, this.#clock.nowMs());

@@ -68,7 +68,7 @@ export class TrustExchange {
     const isKnown =
       !terms.isCompromised && digestThere === digestOf({ ...ca.members.trust, relay });
     const addresses = relay === undefined ? this.#currentAddresses(ownAddresses) : [relay];
-    // An earlier release keeps its first addresses for good, so they must include a replica that is only restarting.
+    // The region dials these addresses until it has learned others, so they include a replica that is only restarting.
     const direct = ca.addresses.length > ownAddresses.length ? ca.addresses : ownAddresses;
     const first = relay === undefined ? [...direct] : [relay];
     return {
@@ -105,7 +105,7 @@ export class TrustExchange {
 
   /** Stores the offer of an authenticated region. Never rejects, because the next exchange repeats the offer. */
   async receive(region: JoinedRegion, offer: TrustOffer): Promise<void> {
-    if (!this.#admit(region.id, offer.presence)) return;
+    if (offer.presence === undefined || !this.#admit(region.id, offer.presence)) return;
     const patience = Promise.withResolvers<boolean>();
     const cancel = this.#clock.after(STORE_PATIENCE_MS, () => patience.resolve(false));
     if (await Promise.race([this.#save(region, offer), patience.promise]).finally(cancel)) return;
@@ -117,10 +117,10 @@ export class TrustExchange {
   }
 
   /** @returns whether the sender holds the link. A successor holds it only after that decision is stored. */
-  #admit(id: string, presence: LinkPresence | undefined): boolean {
+  #admit(id: string, presence: LinkPresence): boolean {
     const store = this.#store;
     const region = store.list().find((one) => one.id === id);
-    const { incarnation = "" } = presence ?? {};
+    const { incarnation } = presence;
     if (region === undefined || store.isPaused || !INCARNATION.test(incarnation)) return false;
     const verdict = this.#contacts.judge(region, presence);
     if (verdict === "holder") {
@@ -132,8 +132,7 @@ export class TrustExchange {
     if (verdict === "ignore" || !store.isWritable) return false;
     store
       .updateLink(id, ({ incarnation: holder, rejectedIncarnations: rejected = [] }) => {
-        if (holder !== region.incarnation || (presence && rejected.includes(incarnation)))
-          return {};
+        if (holder !== region.incarnation || rejected.includes(incarnation)) return {};
         if (verdict === "take-over") return { incarnation };
         return { rejectedIncarnations: [...rejected, incarnation].slice(-MAX_RIVALS) };
       })
@@ -161,12 +160,7 @@ export class TrustExchange {
   }
 }
 
-function standingOf(
-  { ownIncarnation = "" }: JoinedRegion,
-  presence: LinkPresence | undefined,
-): Standing {
-  // An earlier release accepts every cluster that has the keys.
-  if (presence === undefined) return "accepted";
+function standingOf({ ownIncarnation = "" }: JoinedRegion, presence: LinkPresence): Standing {
   if (presence.acceptedIncarnation === ownIncarnation)
     return presence.contested ? "contested" : "accepted";
   return presence.rejectedIncarnations.includes(ownIncarnation) ? "rejected" : "waiting";

@@ -9,9 +9,6 @@ import type { PeerProtocol } from "./peer-protocol.ts";
 
 const MAX_REASON_CHARACTERS = 200;
 
-/** The placeholder report for a peer on an earlier release, which only proves that its gRPC port is reachable. */
-const NO_REPORT: PeerReport = { openPorts: [], natsReason: "", unreachable: [] };
-
 export interface PeerChecksOptions {
   readonly peers: () => readonly NatsReplica[];
   readonly protocol: Pick<PeerProtocol, "check" | "isReplica">;
@@ -71,33 +68,21 @@ export class PeerChecks {
 
   /** Resolves when one peer has reached this process at the address. Otherwise, rejects with the reason for each peer. */
   async verifyAddress(address: string): Promise<void> {
-    let earlierReleases = 0;
-    let refusals = 0;
     const attempts = this.#options.peers().map(async (peer) => {
       const response = await this.#ask(peer, address).catch((error: unknown) => {
         throw new Error(`${peer.replicaId} is unreachable: ${reasonOf(error)}`);
       });
-      if (response?.addressFailure === "") return;
-      if (response === undefined) earlierReleases++;
-      else refusals++;
-      throw new Error(
-        `${peer.replicaId} cannot reach ${address}: ${response?.addressFailure ?? "its release has no such check"}`,
-      );
+      if (response.addressFailure !== "")
+        throw new Error(`${peer.replicaId} cannot reach ${address}: ${response.addressFailure}`);
     });
     await Promise.any(attempts).catch(({ errors }: AggregateError) => {
-      // To allow address changes during an upgrade, accept the address if a peer is too old to check and none refused.
-      if (earlierReleases === 0 || refusals > 0)
-        throw new Error(errors.map(errorMessage).join("; "));
+      throw new Error(errors.map(errorMessage).join("; "));
     });
   }
 
-  async #ask(
-    { holder, nats }: NatsReplica,
-    verifyAddress?: string,
-  ): Promise<PeerResponse | undefined> {
+  async #ask({ holder, nats }: NatsReplica, verifyAddress?: string): Promise<PeerResponse> {
     const { protocol } = this.#options;
     const response = await protocol.check(nats.address, verifyAddress);
-    if (response === undefined) return undefined;
     if (response.sender.holder !== holder || !protocol.isReplica(response.sender))
       throw new Error("another server responds there");
     if (response.report === undefined) throw new Error("it does not know the checking replica");
@@ -119,7 +104,7 @@ export class PeerChecks {
         });
       };
     const report = await this.#ask(peer).then(
-      (response) => response?.report ?? NO_REPORT,
+      (response) => response.report,
       failedAt(nats.address),
     );
     const clockOffsetMs = report?.wallMs && report.wallMs - clock.wallMs();

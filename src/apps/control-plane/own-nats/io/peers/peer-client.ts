@@ -37,9 +37,7 @@ export function grpcPeerTransport(signal: AbortSignal): PeerTransport {
     try {
       return await api.checkPeer(request, timeoutMs);
     } catch (cause) {
-      const code = cause instanceof MeshError ? cause.code : undefined;
-      if (code === "UNIMPLEMENTED") return undefined;
-      throw code === "TIMEOUT"
+      throw cause instanceof MeshError && cause.code === "TIMEOUT"
         ? new Error("the port is open, but the process does not respond", { cause })
         : cause;
     } finally {

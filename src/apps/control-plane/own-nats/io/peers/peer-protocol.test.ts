@@ -172,10 +172,10 @@ test("a replica's new address is verified only if a peer reaches that same repli
 });
 
 test("a peer's closed port is reported only after two failed checks", async () => {
-  const { start, servers, closed } = aNetwork();
+  const { start, closed } = aNetwork();
   const { checks } = start("a", "abc");
   start("b", "abc");
-  servers.set("c:7400", async () => undefined);
+  start("c", "abc");
   closed.add("b:7403");
   await checks.checkAll();
   expect([checks.unreachable, checks.areAllHealthy]).toEqual([[], false]);

@@ -32,12 +32,12 @@ const CALL_TIMEOUT_MS = 3_000;
 /** The timeout for verifying an address, which includes the peer's call back to this replica. */
 const VERIFY_TIMEOUT_MS = 8_000;
 
-/** Sends a request. Resolves with `undefined` if the server is an earlier release without this call, and rejects with the reason of a failure. */
+/** Sends a request. Rejects with the reason of a failure. */
 export type PeerTransport = (
   address: string,
   request: SignedMessage,
   timeoutMs: number,
-) => Promise<SignedMessage | undefined>;
+) => Promise<SignedMessage>;
 
 export interface PeerProtocolOptions {
   readonly replicaId: string;
@@ -56,10 +56,10 @@ export class PeerProtocol {
     this.#options = options;
   }
 
-  /** Checks the replica at an address. Resolves with `undefined` for an earlier release, and rejects with the reason of a failure. */
-  async check(address: string, verifyAddress?: string): Promise<PeerResponse | undefined> {
+  /** Checks the replica at an address. Rejects with the reason of a failure. */
+  async check(address: string, verifyAddress?: string): Promise<PeerResponse> {
     const response = await this.#call(address, { verifyAddress });
-    const state = response && this.#stateFor(response.sender);
+    const state = this.#stateFor(response.sender);
     return state === undefined ? response : this.#call(address, { verifyAddress, state });
   }
 
@@ -97,7 +97,7 @@ export class PeerProtocol {
   async #call(
     address: string,
     fields: Pick<PeerRequest, "state" | "verifyAddress">,
-  ): Promise<PeerResponse | undefined> {
+  ): Promise<PeerResponse> {
     const { shared, send, onExcluded } = this.#options;
     const request = PEER_REQUEST_CODEC.sign(
       { sender: this.#sender(), nonce: randomUUID(), ...fields },
@@ -108,7 +108,6 @@ export class PeerProtocol {
       request,
       fields.verifyAddress ? VERIFY_TIMEOUT_MS : CALL_TIMEOUT_MS,
     );
-    if (signed === undefined) return undefined;
     const response = PEER_RESPONSE_CODEC.open(signed);
     if (response?.requestDigest !== sha256Base64Url(request.body))
       throw new Error("the response is not authentic");
@@ -122,8 +121,8 @@ export class PeerProtocol {
     const invalid = advertiseProblem(address);
     if (invalid !== "") return invalid;
     try {
-      const { sender } = (await this.#call(address, {})) ?? {};
-      return sender?.runId === runId && sender.publicKey === publicKey
+      const { sender } = await this.#call(address, {});
+      return sender.runId === runId && sender.publicKey === publicKey
         ? ""
         : "another server responds there";
     } catch (error) {
