@@ -1,12 +1,18 @@
-/** `npm run compat:record` adds new public API entries to the snapshots. It never removes an entry. */
+/** `npm run compat:record` makes the snapshots hold the public API entries that the user docs show. */
 import { setTimeout as delay } from "node:timers/promises";
 import { describeCliCommands } from "./commands.ts";
+import { isFieldDocumented } from "./documented.ts";
 import { describeLibraryApi } from "./library.ts";
 import { OUTPUT_PROBES, readProbeLines } from "./probes.ts";
 import { recordProtos } from "./protos.ts";
 import { startSampleMesh } from "./sample-mesh.ts";
 import { describeSettings } from "./settings.ts";
-import { addSnapshotLines, missingSnapshotLines, type SnapshotName } from "./snapshot.ts";
+import {
+  missingSnapshotLines,
+  readSnapshotLines,
+  type SnapshotName,
+  writeSnapshotLines,
+} from "./snapshot.ts";
 
 /** The time for the mesh to elect a leader, report traffic and raise the alarm. */
 const WARM_UP_MS = 15_000;
@@ -46,9 +52,17 @@ async function observe(): Promise<Record<"json" | "metrics", Set<string>>> {
   }
 }
 
-/** Adds new lines to a snapshot, and reports missing ones. @param stable the lines that may be added */
+/**
+ * Adds new lines to a snapshot, drops the JSON fields that the docs no longer show, and reports missing ones.
+ * @param stable the lines that may be added
+ */
 function update(name: SnapshotName, present: Iterable<string>, stable = present): void {
-  for (const line of addSnapshotLines(name, stable)) say(`${name}: + ${line}`);
+  const before = new Set(readSnapshotLines(name));
+  const all = [...before, ...stable];
+  const after = new Set(name === "json" ? all.filter(isFieldDocumented) : all);
+  writeSnapshotLines(name, after);
+  for (const line of after) if (!before.has(line)) say(`${name}: + ${line}`);
+  for (const line of before) if (!after.has(line)) say(`${name}: - ${line}`);
   for (const line of missingSnapshotLines(name, present)) {
     say(`${name}: BROKEN ${line}`);
     process.exitCode = 1;

@@ -103,9 +103,9 @@ export async function startSampleMesh(): Promise<SampleMesh> {
     weir(["agent", "--config", "agent.yaml"]);
     await waitUntil("both replicas are settled and requests pass", async () => {
       const { members } = (await (await fetch(`http://${at.admin}/members`)).json()) as {
-        members: { flags: { isSettled: boolean } }[];
+        members: { isSettled: boolean }[];
       };
-      const isSettled = members.filter(({ flags }) => flags.isSettled).length === 2;
+      const isSettled = members.filter((member) => member.isSettled).length === 2;
       return isSettled && (await fetch(`http://${at.listen}/orders`)).ok;
     });
     await waitUntil(

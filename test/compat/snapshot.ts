@@ -1,5 +1,5 @@
-/** A snapshot is a sorted list of lines, each a compatibility guarantee. Lines are never removed. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+/** A snapshot is a sorted list of lines, each a compatibility guarantee. */
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 export const REPOSITORY_ROOT = join(import.meta.dirname, "../..");
@@ -22,10 +22,6 @@ export function missingSnapshotLines(name: SnapshotName, present: Iterable<strin
   return readSnapshotLines(name).filter((line) => !lines.has(line));
 }
 
-/** Adds the lines to the snapshot. @returns the lines that were new */
-export function addSnapshotLines(name: SnapshotName, present: Iterable<string>): string[] {
-  const before = new Set(existsSync(pathOf(name)) ? readSnapshotLines(name) : []);
-  const added = [...new Set(present)].filter((line) => !before.has(line));
-  writeFileSync(pathOf(name), `${[...before, ...added].sort().join("\n")}\n`);
-  return added.sort();
+export function writeSnapshotLines(name: SnapshotName, lines: Iterable<string>): void {
+  writeFileSync(pathOf(name), `${[...new Set(lines)].sort().join("\n")}\n`);
 }

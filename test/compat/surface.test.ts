@@ -2,6 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { findNatsServer } from "../support/replication/nats-server.ts";
 import { describeCliCommands } from "./commands.ts";
+import { isFieldDocumented } from "./documented.ts";
 import { describeLibraryApi } from "./library.ts";
 import { OUTPUT_PROBES, readProbeLines } from "./probes.ts";
 import { breakingProtoChanges } from "./protos.ts";
@@ -23,6 +24,15 @@ function expectKept(
   expect(missingSnapshotLines(name, present()), ADVICE).toEqual([]);
 }
 
+test.each([
+  ["weir check | .findings[].severity: string", true],
+  ["weir top --once | .gaps", true],
+  ["weir members | .gaps", false],
+  ["server GET /members | .members[].mismatchCount: number", false],
+])("the user docs show the JSON field %s: %s", (line, isShown) => {
+  expect(isFieldDocumented(line)).toBe(isShown);
+});
+
 describe("the recorded public API", () => {
   test("the protos have no breaking changes", () => {
     expect(breakingProtoChanges()).toBe("");
@@ -37,7 +47,7 @@ describe("the recorded public API", () => {
     expectKept("library", describeLibraryApi));
 
   test.skipIf(findNatsServer() === undefined)(
-    "all JSON fields and metrics from earlier releases still exist unchanged",
+    "all documented JSON fields and metrics from earlier releases still exist unchanged",
     { timeout: 300_000 },
     async () => {
       const mesh = await startSampleMesh();

@@ -28,7 +28,6 @@ import type { AdminViews } from "./admin-views.ts";
 import { configuredServiceLister } from "./configured-services.ts";
 import { endpointsPage } from "./endpoints-page.ts";
 import { findingsPage } from "./findings-page.ts";
-import { membersPage } from "./members-page.ts";
 import type { MeshFactsSource } from "./mesh-facts.ts";
 import { renderServerMetrics, type ServerMetricsSource } from "./metrics.ts";
 import { policyPage } from "./policy-page.ts";
@@ -145,7 +144,7 @@ export function adminPages(
     },
     "/members": ({ caller }) => ({
       status: 200,
-      body: membersPage(admin.cluster(caller)),
+      body: admin.cluster(caller) ?? { members: [] },
     }),
     "/alarms": ({ caller }) => {
       admin.status(caller);
