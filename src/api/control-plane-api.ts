@@ -52,7 +52,7 @@ export interface DrainBlocker {
 
 export type PendingReason = DrainBlockReason | "unknown";
 
-/** An agent and the replica that it is connected to. The replica is empty if the server is too old to report it. */
+/** An agent and the replica that it is connected to. */
 export type AgentSummary = ApiResponse<"admin", "listAgents">["agents"][number];
 
 export type ServerStatusResponse = ApiResponse<"admin", "getStatus">;

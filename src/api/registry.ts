@@ -95,7 +95,7 @@ export interface ServiceSummary {
   readonly name: string;
   /** The protocol in the service defaults that the instances registered. */
   readonly protocol: string;
-  /** The protocols of the instances' default ports, most frequent first. Empty with no instances or an old server. */
+  /** The protocols of the instances' default ports, most frequent first. Empty with no instances. */
   readonly portProtocols?: readonly string[];
   /** The load balancing policy; empty if no instance sets one. */
   readonly policy: string;

@@ -42,7 +42,7 @@ export const SERVER_STATUS_CODEC = message<wire.GetStatusResponse>()({
   policyStore: optional(POLICY_STORE),
 });
 
-/** The server status without the resource store. Fields that an older server omits are `undefined` or 0. */
+/** The server status without the resource store. */
 export type StatusSummary = Omit<ValueOf<typeof SERVER_STATUS_CODEC>, "policyStore">;
 
 export type ListenerState = ValueOf<typeof LISTENER>;

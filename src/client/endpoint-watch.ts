@@ -88,8 +88,8 @@ export interface EndpointWatchOptions extends ConnectionDependencies {
   /** Saves the endpoints for the next run. A drain is acknowledged only afterwards, so that a crash cannot undo it. */
   readonly save?: (() => Promise<unknown>) | undefined;
   readonly onLimits?: (limits: LimitShares) => void;
-  /** Called repeatedly, with whether all replicas read status reports. */
-  readonly onSharesStatus?: (isShared: boolean) => void;
+  /** Called once a new stream can take reports. */
+  readonly onWelcome?: () => void;
   /** Answers a tap query. The returned promise must not reject. */
   readonly onTap?: ((question: AgentTapRequest) => Promise<AgentTapResponse>) | undefined;
   /** Called after each successful connect and each failure. */
@@ -243,6 +243,7 @@ export class EndpointWatch {
         this.#stream = stream;
         events.welcomed(welcome.replicaId, welcome.heartbeatIntervalMs, welcome.replicas);
         this.#welcomed(welcome);
+        this.#options.onWelcome?.();
       },
       update: (update) => {
         events.alive();
@@ -253,7 +254,6 @@ export class EndpointWatch {
         this.#lastUpdateAtMs = this.#options.clock.nowMs();
         events.alive();
       },
-      sharesStatus: (isShared) => this.#options.onSharesStatus?.(isShared),
       limits: (limits) => this.#options.onLimits?.(limits),
       tap: (question) =>
         void this.#options.onTap?.(question).then((one) => stream.answerTap?.(one)),

@@ -64,8 +64,6 @@ export interface WatchListener {
   update(update: WatchUpdate): void;
   /** @param reportSeconds the interval at which the replica wants traffic reports. Default: 1. */
   heartbeat(reportSeconds?: number): void;
-  /** Called after the welcome and each heartbeat, with whether all replicas read status reports. */
-  sharesStatus?(isShared: boolean): void;
   limits?(limits: LimitShares): void;
   tap?(question: AgentTapRequest): void;
   /** Called when the server rejects some subscriptions. The stream stays open. */

@@ -43,38 +43,16 @@ export const ACCESS_RULES: readonly DiagnosisRule[] = [
     id: "access-not-confirmed",
     severity: "warning",
     title: "Some instances with mutual TLS may not enforce access rules",
-    why: "An application that terminates mutual TLS itself enforces neither Access nor NamespaceAccess. Older agents and libraries enforce both, but cannot be distinguished from such an application.",
+    why: "An application that terminates mutual TLS itself enforces neither Access nor NamespaceAccess.",
     find: ({ callers }) =>
       callers?.flatMap(
         ({ namespace, service, hasRules, isIsolated, unconfirmedCount, unconfirmedInstances }) =>
           violationIf((hasRules || isIsolated) && unconfirmedCount > 0, () => ({
             subject: `${namespace}/${service}`,
             what: `The service has ${formatCountOf(unconfirmedCount, "instance")} that may accept every caller: ${abbreviateList(unconfirmedInstances)}.`,
-            fix: "WEIR_JOIN=TOKEN weir agent --inbound auto ...    # let an agent terminate mutual TLS, or upgrade the agent or library that already does",
+            fix: "WEIR_JOIN=TOKEN weir agent --inbound auto ...    # let an agent terminate mutual TLS",
           })),
       ),
-  },
-  {
-    id: "namespace-not-isolated",
-    severity: "error",
-    title: "A replica is too old to enforce a NamespaceAccess resource",
-    why: "Agents that are connected to that replica accept calls from other namespaces.",
-    find({ callers, cluster }) {
-      const { replicaIds = [] } =
-        cluster?.waiting.find(({ capability }) => capability === "namespace-access") ?? {};
-      if (replicaIds.length === 0) return callers && [];
-      const namespaces = new Set(
-        callers?.flatMap(({ namespace, isIsolated }) => (isIsolated ? namespace : [])),
-      );
-      return (
-        callers &&
-        Array.from(namespaces, (subject) => ({
-          subject,
-          what: `These replicas ignore the resource: ${abbreviateList(replicaIds)}.`,
-          fix: "weir members    # then upgrade or stop the replicas of the older release",
-        }))
-      );
-    },
   },
   {
     id: "mesh-access-ignored",

@@ -23,7 +23,7 @@ import { TRAFFIC_RULES } from "./traffic-rules.ts";
 import { XDS_POLICY_RULES } from "./xds-policy-rules.ts";
 import { XDS_RULES } from "./xds-rules.ts";
 
-/** The rules that need only data from the API, so that `weir check` can run them even against an older server. */
+/** The rules that need only data from the API, so that `weir check` can run them itself. */
 const OF_SHARED_FACTS: readonly DiagnosisRule[] = [
   ...CERTIFICATE_RULES,
   ...SERVER_RULES,

@@ -27,7 +27,7 @@ export const EXTERNAL_RULES: readonly DiagnosisRule[] = [
     id: "external-with-instances",
     severity: "error",
     title: "A name has both an ExternalService and registered instances",
-    why: "Agents, gateways and the library call the external endpoints, while other callers and older agents call the instances.",
+    why: "Agents, gateways and the library call the external endpoints, while other callers call the instances.",
     find: (facts) =>
       facts.services &&
       facts.externalServices?.flatMap(({ namespace, name }) => {

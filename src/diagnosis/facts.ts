@@ -38,9 +38,8 @@ export interface MeshFacts {
   readonly externalServices?: readonly ExternalServiceSummary[] | undefined;
   readonly alarms: AlarmReport | undefined;
   readonly callers: readonly ServiceCallers[] | undefined;
-  /** `undefined` if the server is too old to review its callers. */
   readonly callerSupport?: CallerSupportFacts | undefined;
-  /** The problems that agents report; `undefined` if the server is too old to collect them. */
+  /** The problems that agents report. */
   readonly reported?: ReportedStatus | undefined;
   readonly regions?: readonly RegionView[] | undefined;
   readonly maintenance?: readonly Maintenance[] | undefined;

@@ -1,8 +1,4 @@
-import {
-  NOT_HTTP_LABEL,
-  SOURCE_ADDRESS_LABEL,
-  SOURCE_LOOPBACK,
-} from "../shared/core/agent-labels.ts";
+import { SOURCE_ADDRESS_LABEL, SOURCE_LOOPBACK } from "../shared/core/agent-labels.ts";
 import { speaksMeshTls } from "../shared/core/mesh-tls.ts";
 import { describeMismatch, findInstanceReport } from "../shared/core/status-report.ts";
 import { quoteUntrusted } from "../shared/core/text.ts";
@@ -46,8 +42,7 @@ export const TCP_RULES: readonly DiagnosisRule[] = [
       };
       const evidenceOf = ({ instance }: InstanceFacts): string | undefined => {
         const mismatch = findInstanceReport(mismatched, instance)?.protocolMismatch;
-        // Older agents send no status, and set a label instead.
-        return mismatch ? describeMismatch(mismatch) : instance.metadata.get(NOT_HTTP_LABEL);
+        return mismatch && describeMismatch(mismatch);
       };
       const wrong = instances.filter((one) => evidenceOf(one) !== undefined);
       const evidence = wrong[0] && evidenceOf(wrong[0]);

@@ -56,7 +56,7 @@ export interface WatchHello {
   readonly isDataPlane: boolean;
   readonly locality: Locality;
   readonly softwareVersion: string;
-  /** See `shared/core/capabilities`; absent or empty for agents of release 0.1. */
+  /** See `shared/core/capabilities`. */
   readonly capabilities?: readonly string[];
   /** The bound `host:port` of the agent's metrics; absent or empty if it serves none. */
   readonly metricsAddress?: string;
@@ -112,8 +112,6 @@ export interface WatchService {
   readonly heartbeatIntervalMs: number;
   /** The replicas that clients may connect to, including this one; empty if no addresses are configured. */
   readonly peers: () => readonly ReplicaAddress[];
-  /** Whether all known replicas read status reports. */
-  sharesStatus(): boolean;
   /**
    * Opens a session. Each subscription requires the caller's `watch` permission for the service.
    * @throws MeshError INVALID_ARGUMENT, LIMIT_REACHED or DRAINING.

@@ -60,8 +60,6 @@ export interface DataPlaneOptions {
     readonly setupWarnings: () => readonly SetupWarning[];
     readonly dockerProblems: () => readonly DockerProblem[];
     readonly mismatchOf: (instanceKey: string) => ProtocolMismatch | undefined;
-    /** Called when `DataPlane.needsLegacyStatus` has changed. */
-    readonly onLegacyChange: () => void;
   };
   readonly onRegistration?: (instance: RegistrationView) => void;
   /** Called when the Watch stream was opened or lost, or could not be opened. */

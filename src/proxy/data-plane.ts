@@ -125,7 +125,6 @@ export class DataPlane {
   readonly #traffic = new TrafficReporter();
   readonly #moveReporter: BackupMoveReporter;
   #backupMoves: readonly BackupMoveReport[] = [];
-  #needsLegacyStatus = false;
   #hasReportedEarly = false;
   readonly #failoverMonitor: FailoverMonitor;
   #failovers: readonly FailoverReport[] = [];
@@ -227,11 +226,6 @@ export class DataPlane {
     return this.#watch?.lastHeardAtMs;
   }
 
-  /** Whether a replica is too old to read status reports, and learns of problems only from labels and failed calls. */
-  get needsLegacyStatus(): boolean {
-    return this.#needsLegacyStatus;
-  }
-
   readonly limitsOf = (service: ServiceKey) => this.table.entry(service)?.upstream.limits;
 
   instances(): RegistrationView[] {
@@ -275,10 +269,7 @@ export class DataPlane {
           onConnection,
           onTap: taps?.answer,
           save: () => this.#saver.save(),
-          onSharesStatus: (isShared: boolean) => {
-            this.#setLegacyStatus(!isShared);
-            this.#reportStatusEarly();
-          },
+          onWelcome: () => this.#reportStatusEarly(),
         };
         this.#announced = { hello, watch: this.#client.watch(hello, options) };
         return this.#announced.watch;
@@ -510,12 +501,6 @@ export class DataPlane {
   /** Sends at most one report between two periodic reports, so that a cause arrives together with its failure. */
   #reportStatusEarly(): void {
     this.#hasReportedEarly ||= this.#announced?.watch.reportStatus(() => this.#status()) === true;
-  }
-
-  #setLegacyStatus(isNeeded: boolean): void {
-    if (isNeeded === this.#needsLegacyStatus) return;
-    this.#needsLegacyStatus = isNeeded;
-    this.#options.status?.onLegacyChange();
   }
 
   #findMachineAddress(network: LocalNetwork): void {

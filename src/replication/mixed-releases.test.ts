@@ -8,7 +8,7 @@ import { sendOtherReleaseHeartbeats } from "../../test/support/replication/other
 import { ReplicaPair } from "../../test/support/replication/replica-pair.ts";
 import { renderServerMetrics } from "../apps/control-plane/admin/metrics.ts";
 import { AlarmSenderElection } from "../apps/control-plane/alarms/sending-replica.ts";
-import { REPLICA_CAPABILITIES } from "../shared/core/capabilities.ts";
+import { GATED_CAPABILITIES, REPLICA_CAPABILITIES } from "../shared/core/capabilities.ts";
 import { RETIRED_AFTER_MS } from "./core/feature-gate.ts";
 
 function start(pair: ReplicaPair, replicaId: string) {
@@ -21,7 +21,7 @@ function start(pair: ReplicaPair, replicaId: string) {
   return { plane, lines, waitsFor };
 }
 
-const each = (ids: string) => REPLICA_CAPABILITIES.map(() => ids);
+const each = (ids: string) => GATED_CAPABILITIES.map(() => ids);
 
 test("new features stay disabled while a replica may not know all its peers", async () => {
   const pair = new ReplicaPair();
@@ -42,12 +42,12 @@ test("a new feature stays disabled until an older replica is upgraded", async ()
   const stop = sendOtherReleaseHeartbeats(pair, "old");
   await pair.pass(5_000);
   expect(one.waitsFor()).toEqual(each("old"));
-  expect(one.lines.filter((line) => /format-guard.* waits .*: old$/.test(line))).toHaveLength(1);
+  expect(one.lines.filter((line) => /mesh-access.* waits .*: old$/.test(line))).toHaveLength(1);
   stop();
   start(pair, "old");
   await pair.pass(3_000);
   expect(one.waitsFor()).toEqual([]);
-  expect(one.lines).toContain("all replicas have format-guard");
+  expect(one.lines).toContain("all replicas have mesh-access");
 });
 
 test("a feature is disabled only if another replica lacks the capability that the feature needs, and unknown capabilities disable nothing", async () => {

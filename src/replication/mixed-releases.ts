@@ -1,4 +1,4 @@
-import { REPLICA_CAPABILITIES, type ReplicaCapability } from "../shared/core/capabilities.ts";
+import { GATED_CAPABILITIES, type ReplicaCapability } from "../shared/core/capabilities.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { Clock } from "../shared/timing/clock.ts";
 import {
@@ -35,7 +35,7 @@ export class MixedReleases {
   }
 
   get waiting(): WaitingFeature[] {
-    return REPLICA_CAPABILITIES.flatMap((capability) => this.waitingFor(capability) ?? []);
+    return GATED_CAPABILITIES.flatMap((capability) => this.waitingFor(capability) ?? []);
   }
 
   get strays(): IncompatibleReplica[] {
@@ -49,7 +49,7 @@ export class MixedReleases {
 
   /** Logs when a feature starts or stops waiting for older replicas to be upgraded. */
   review(): void {
-    for (const capability of REPLICA_CAPABILITIES) {
+    for (const capability of GATED_CAPABILITIES) {
       const waiting = this.waitingFor(capability);
       if (waiting === undefined) {
         if (this.#logged.delete(capability))

@@ -273,9 +273,8 @@ describe("files with a newer format version", () => {
   });
 });
 
-// Release 0.1 treats other file versions as corrupt. So write a newer version only if its feature is used, and add a
-// test for that case.
-test("state files stay readable by release 0.1 unless a newer feature is used", async () => {
+// A rollback needs these versions. So write a newer version only if its feature is used, and add a test for that case.
+test("state files stay readable by release 0.4.0 unless a newer feature is used", async () => {
   const folder = copyFixturesToFolder(...SERVER_FILES, "83cab3b/last-known-good");
   const store = openRegistryStore(folder);
   const { header, records, journal } = store.load();
@@ -302,33 +301,9 @@ test("state files stay readable by release 0.1 unless a newer feature is used", 
     "weir-consul 1",
     "weir-journal 1",
     "weir-last-known-good 2",
-    "weir-policies 1",
+    "weir-policies 7",
     "weir-snapshot 1",
   ]);
-});
-
-test("the resource file uses a later format version only while a Route needs that version", async () => {
-  const folder = copyFixturesToFolder("a461264/policies");
-  const store = openFileStore(join(folder, "policies"), clock);
-  const service = serviceKey("shop", "edge");
-  const heads = [];
-  const closed = { networks: { allow: [] } };
-  const withFallback = { backends: [{}, { service: "spare", fallback: true }] };
-  for (const spec of [
-    { rules: [{}] },
-    { rules: [closed] },
-    { guards: [closed] },
-    { maxBody: 1 },
-    { ...withFallback, guards: [closed] },
-    withFallback,
-    { bufferBody: true, guards: [closed] },
-    { bufferBody: true },
-  ]) {
-    const route = { key: resourceKey("Route", service), spec: JSON.stringify(spec) };
-    await store.write(policyChange(service, undefined, route));
-    heads.push(readFolderFiles(folder)["policies"]?.split(" ")[1]);
-  }
-  expect(heads).toEqual(["2", "3", "4", "2", "6", "2", "7", "2"]);
 });
 
 test.each([
@@ -341,20 +316,13 @@ test.each([
   expect(routeSchema.parse(JSON.parse(spec))).toEqual(route);
 });
 
-test("a NamespaceAccess written by commit 2e5361a4 loads completely, and only its deletion lets older servers read the file", async () => {
+test("a NamespaceAccess written by commit 2e5361a4 loads completely", async () => {
   const folder = copyFixturesToFolder("2e5361a4/policies");
   const store = openFileStore(join(folder, "policies"), clock);
   const key = resourceKey("NamespaceAccess", serviceKey("shop", "shop"));
   expect(NAMESPACE_ACCESS.schema.parse(JSON.parse(store.history.get(key)?.spec ?? ""))).toEqual(
     contents.NAMESPACE_ACCESS,
   );
-  for (const [spec, version] of [
-    ["{}", "5"],
-    [undefined, "2"],
-  ] as const) {
-    await store.write({ key, spec, expected: "", changedBy: "test", changeId: version });
-    expect(readFolderFiles(folder)["policies"]?.split(" ")[1]).toBe(version);
-  }
   await store.close();
 });
 
@@ -369,7 +337,7 @@ test.each([
     const key = resourceKey(kind, serviceKey("default", name));
     for (const [spec, version] of [
       [JSON.stringify(content), "8"],
-      [undefined, "5"],
+      [undefined, "7"],
     ] as const) {
       await store.write({ key, spec, expected: "", changedBy: "test", changeId: version });
       const files = readFolderFiles(folder);

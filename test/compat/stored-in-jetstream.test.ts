@@ -68,12 +68,13 @@ describe.skipIf(findNatsServer() === undefined)("data stored in JetStream", () =
     const [first, second, third, fourth] = POLICY_CHANGES;
     expect(policyRevisionsIn(store, orders)).toMatchObject([third, first]);
     expect(policyRevisionsIn(store, serviceKey("shop", "carts"))).toMatchObject([fourth, second]);
-    const old = (await kv.get("shop.orders"))?.json<object>();
     await write("orders", "new");
     expect((await kv.get("shop.orders"))?.json()).toEqual({
-      ...old,
+      kind: "Policy",
+      namespace: "shop",
+      service: "orders",
       version: 1,
-      policy: { balancing: "random" },
+      spec: { balancing: "random" },
       changedAtMs: expect.any(Number),
       changedBy: "ann",
       changeId: "new",
@@ -96,7 +97,7 @@ describe.skipIf(findNatsServer() === undefined)("data stored in JetStream", () =
     await waitUntil("the problem ends", () => store.state.problem === "");
   });
 
-  test("a leader lease from commit f609d6c loads, and is rewritten in a format that release 0.1 can read", async () => {
+  test("a leader lease from commit f609d6c loads, and is rewritten in the same format", async () => {
     const { cell, kv, connection } = await leader();
     expect(await cell.read()).toEqual({ revision: 1, value: LEADER_ID });
     expect(await cell.write("two", 1)).toBe(2);

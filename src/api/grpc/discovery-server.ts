@@ -187,7 +187,7 @@ export class WatchStream extends WatchWriter implements StreamListener<WatchRequ
     const isDataPlane = hello.role === WatcherRole.WATCHER_ROLE_DATA_PLANE;
     // A cancelled stream must not pass for the goodbye of an agent, or of a finished removal.
     this.confirmsHalfClose = isDataPlane || hello.mirror !== undefined;
-    this.readsSharesStatus = hello.capabilities.includes("status");
+    if (hello.capabilities.includes("status")) this.sharesStatus = true;
     this.#session = this.watches.open(
       this.#caller,
       {

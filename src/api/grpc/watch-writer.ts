@@ -12,8 +12,8 @@ import { encodeShared } from "../../shared/wire/shared-writer.ts";
 /** Writes the responses that `Watch` and `WatchEndpoints` have in common. Both encode them identically. */
 export class WatchWriter implements WatchSink {
   protected readonly watches: WatchService;
-  /** Whether the client has the capability `status`. */
-  protected readsSharesStatus = false;
+  /** Set for a client with the capability `status`. Agents of 0.4.0 would otherwise report their status as labels too. */
+  protected sharesStatus: true | undefined;
   readonly #call: OutgoingStream<Uint8Array>;
   #heartbeats = 0;
 
@@ -37,7 +37,7 @@ export class WatchWriter implements WatchSink {
       value: {
         sequence: BigInt(++this.#heartbeats),
         trafficReportSeconds,
-        sharesStatus: this.#sharesStatus,
+        sharesStatus: this.sharesStatus,
       },
     });
   }
@@ -63,13 +63,9 @@ export class WatchWriter implements WatchSink {
         heartbeatInterval: msToDuration(heartbeatIntervalMs),
         replicas: [...peers()],
         capabilities: [...REPLICA_CAPABILITIES],
-        sharesStatus: this.#sharesStatus,
+        sharesStatus: this.sharesStatus,
       },
     });
-  }
-
-  get #sharesStatus(): boolean | undefined {
-    return this.readsSharesStatus ? this.watches.sharesStatus() : undefined;
   }
 
   /** @returns false on backpressure */

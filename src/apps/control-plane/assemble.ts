@@ -182,7 +182,7 @@ export function assembleReplica(
     cluster?.list().find(({ origin }) => origin.replicaId === id)?.silentMs ?? 0;
   const watches = new WatchSessions({ ...streams, ...others, limits, silentMsOf });
   const { resources, delivery, storeHealth } = resourcesOf(options, discovery, cluster);
-  const statusReports = statusReportsOf(options, cluster, drops, events);
+  const statusReports = statusReportsOf(options, drops, events);
   const shared = { registry, discovery, traffic, turnover, delivery, sharedClock, statusReports };
   const features = assembleFeatures({
     ...options,
@@ -285,16 +285,12 @@ function resourcesOf(
 
 function statusReportsOf(
   options: ControlPlaneOptions,
-  cluster: Cluster | undefined,
   drops: ReplicaDropCounter,
   events: MeshEvents,
 ): StatusReports {
-  const isReadByAll = (): boolean =>
-    (cluster?.releases.waitingFor("status")?.replicaIds.length ?? 0) === 0;
   return new StatusReports({
     ...options,
     drops,
-    isReadByAll,
     peers: options.cluster,
     onBackupMove: (agentId, move, former) => events.backupMoveReported(agentId, move, former),
   });

@@ -117,7 +117,6 @@ function receive(
       const welcome = translated(() => welcomeFromWire(message.value), stream);
       if (welcome === undefined) return;
       listener.welcome(welcome);
-      listener.sharesStatus?.(message.value.sharesStatus === true);
       return;
     }
     case "update": {
@@ -127,7 +126,6 @@ function receive(
     }
     case "heartbeat":
       listener.heartbeat(message.value.trafficReportSeconds);
-      listener.sharesStatus?.(message.value.sharesStatus === true);
       return;
     case "limits":
       listener.limits?.(message.value as unknown as LimitShares);

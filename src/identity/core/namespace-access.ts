@@ -26,7 +26,7 @@ export interface NamespaceAccessSpec {
 /**
  * Returns the resources that agents receive for a service of an isolated namespace. The namespace's rule and the
  * service's own Access are delivered separately, so that agents can name the cause of a refusal and can audit. The kind
- * `Access` holds their intersection, so that older agents, which read only that kind, reject the same requests.
+ * `Access` holds their intersection, for the readers that need only the outcome, such as exports to regions.
  */
 export function withNamespaceAccess(
   { exceptions = [] }: NamespaceAccessSpec,

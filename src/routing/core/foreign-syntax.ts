@@ -27,31 +27,3 @@ function faultsOf(text: string | TextSpec | undefined): string[] {
       : `${found} is no syntax of JavaScript's regular expressions, and stands for its own characters; ${advice}`;
   });
 }
-
-/** Rewrites a match's regular expressions so that `findForeignRegexSyntax` accepts them, without changing behaviour. */
-export function withPortableRegexes(match: MatchSpec): MatchSpec {
-  const ofFields = (fields: MatchSpec["headers"]): MatchSpec["headers"] =>
-    fields &&
-    Object.fromEntries(
-      Object.entries(fields).map(([name, text]) => [
-        name,
-        typeof text === "string" ? text : rewriteForeignRegex(text),
-      ]),
-    );
-  const { path, headers, query } = match;
-  return {
-    ...match,
-    path: path && rewriteForeignRegex(path),
-    headers: ofFields(headers),
-    query: ofFields(query),
-  };
-}
-
-function rewriteForeignRegex(text: TextSpec): TextSpec {
-  if (text.regex === undefined || faultsOf(text).length === 0) return text;
-  const regex = text.regex.replace(
-    /\\([pPAzZQEhHRKGXae]|x(?=\{))|\\./g,
-    (all, letter) => letter ?? all,
-  );
-  return { regex: regex.replaceAll("[:", "[\\:") };
-}

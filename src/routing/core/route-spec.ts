@@ -3,14 +3,6 @@ import type { AccessFilters, CommonFilters, FilterSpecs } from "./filter-spec.ts
 /** The stored form of the documents that route a service's requests. docs/tasks/routes.md describes the fields. */
 
 export const ROUTE_KIND = "Route";
-/** The resource kind of a Route with filters. The kind `Route` then holds a version for older releases. */
-export const FILTERED_ROUTE_KIND = "FilteredRoute";
-/** The resource kind of a Route that needs `route-guards`. The two kinds above then serve older releases. */
-export const GUARDED_ROUTE_KIND = "GuardedRoute";
-/** The resource kind of a Route with fallbacks. The three kinds above then hold it without them. */
-export const FALLBACK_ROUTE_KIND = "FallbackRoute";
-/** The resource kind of a Route with `bufferBody`. The four kinds above then hold it without that field. */
-export const BUFFERED_ROUTE_KIND = "BufferedRoute";
 export const ROLLOUT_KIND = "Rollout";
 
 /** The name of the implicit rule for requests that match no other rule. */

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { decideRoute } from "../core/decide.ts";
-import { hasFilterFields, withoutFilterFields } from "../core/guarded-route.ts";
 import type { RouteSpec } from "../core/route-spec.ts";
 import type { ServiceRules } from "../core/service-rules.ts";
 import { readRules } from "./route-documents.ts";
@@ -87,11 +86,11 @@ test("a caller that cannot apply filters returns 503 only for the rules that req
   ]);
 });
 
-test("a Route downgraded for older releases fails the requests of rules that need a filter", () => {
-  const earlier = JSON.parse(JSON.stringify(withoutFilterFields(GUARDED)));
-  expect(hasFilterFields(earlier)).toBe(false);
-  const later = { rules: [{ clientCertificate: {} }] };
-  const ask = (path: string) => decided({ Route: earlier, FilteredRoute: later }, path);
-  expect([ask("/admin").backend.status, ask("/moved").backend.status]).toEqual([503, 503]);
-  expect(ask("/").changes?.request?.removed).toEqual(new Set(["x-user", "x_user"]));
+test("of the forms of a Route that a replica of 0.4.0 delivers, the richest readable one applies", () => {
+  const closed = { rules: [{ backends: [{ status: 503 }] }] };
+  const unreadable = { rules: [{ clientCertificate: {} }] };
+  const status = (forms: object) => decided({ Route: closed, ...forms }, "/admin").backend.status;
+  for (const kind of ["FilteredRoute", "GuardedRoute", "FallbackRoute", "BufferedRoute"])
+    expect([status({ [kind]: GUARDED }), status({ [kind]: unreadable })]).toEqual([undefined, 503]);
+  expect(status({ FilteredRoute: closed, GuardedRoute: GUARDED })).toBeUndefined();
 });

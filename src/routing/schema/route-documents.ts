@@ -3,15 +3,7 @@ import { errorMessage } from "../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import type { DeliveredResource } from "../../shared/core/resource.ts";
 import { hasGuards } from "../core/guarded-route.ts";
-import {
-  BUFFERED_ROUTE_KIND,
-  FALLBACK_ROUTE_KIND,
-  FILTERED_ROUTE_KIND,
-  GUARDED_ROUTE_KIND,
-  ROLLOUT_KIND,
-  ROUTE_KIND,
-  type RouteSpec,
-} from "../core/route-spec.ts";
+import { ROLLOUT_KIND, ROUTE_KIND, type RouteSpec } from "../core/route-spec.ts";
 import { compileRules, type ServiceRules } from "../core/service-rules.ts";
 import { rolloutTrafficShape, routeSchema, SPEC_VALUE_PARSERS } from "./route-schema.ts";
 
@@ -22,14 +14,13 @@ const rolloutTraffic = z.object({
   changedAtMs: z.number().optional(),
 });
 
-const ROUTING_KINDS = [
-  ROUTE_KIND,
-  FILTERED_ROUTE_KIND,
-  GUARDED_ROUTE_KIND,
-  FALLBACK_ROUTE_KIND,
-  BUFFERED_ROUTE_KIND,
-  ROLLOUT_KIND,
-];
+/**
+ * Replicas of 0.4.0 and earlier deliver a Route in up to five forms, and agents have saved them. These kinds hold the
+ * richer forms, the richest first. `Route` then holds a form in which the rules with filters fail.
+ */
+const RICHER_ROUTE_KINDS = ["BufferedRoute", "FallbackRoute", "GuardedRoute", "FilteredRoute"];
+
+const ROUTING_KINDS = [ROUTE_KIND, ...RICHER_ROUTE_KINDS, ROLLOUT_KIND];
 
 export function routingResources(all: readonly DeliveredResource[] = []): DeliveredResource[] {
   return all.filter(({ kind }) => ROUTING_KINDS.includes(kind));
@@ -61,12 +52,7 @@ export function readRules(
     return form && routeSchema.safeParse(JSON.parse(form.spec)).data;
   };
   try {
-    // Use the richest form of the Route that this release can parse. In simpler forms, unsupported rules fail closed.
-    const whole =
-      ifReadable(BUFFERED_ROUTE_KIND) ??
-      ifReadable(FALLBACK_ROUTE_KIND) ??
-      ifReadable(GUARDED_ROUTE_KIND) ??
-      ifReadable(FILTERED_ROUTE_KIND);
+    const whole = RICHER_ROUTE_KINDS.map(ifReadable).find(Boolean);
     const route = whole ?? specOf(ROUTE_KIND, routeSchema);
     const rollout = specOf(ROLLOUT_KIND, rolloutTraffic);
     if (route === undefined && rollout === undefined) return undefined;

@@ -19,9 +19,6 @@ export const DEFAULT_PORT_LABEL = "weir-default-port";
 export const SOURCE_ADDRESS_LABEL = "weir-source";
 export const SOURCE_LOOPBACK = "loopback";
 
-/** Describes a port that is registered as HTTP but uses another protocol, for replicas that read no status reports. */
-export const NOT_HTTP_LABEL = "weir-not-http";
-
 /** Marks an inbound listener that enforces access rules. `weir-tls` does not show this, because applications set it too. */
 export const ACCESS_LABEL = "weir-access";
 export const ACCESS_ENFORCED = "enforced";

@@ -58,10 +58,10 @@ export interface Instance {
   readonly leaseMs: number;
   /**
    * Registration data from another registry's client that the fields above cannot hold: the registry's name, a colon,
-   * and JSON. Replicated and saved, but never sent to agents. Replicas of release 0.1 drop it.
+   * and JSON. Replicated and saved, but never sent to agents.
    */
   readonly native?: string;
-  /** The authenticated identity that owns the registration. Earlier releases drop this field. */
+  /** The authenticated identity that owns the registration. */
   readonly registeredBy?: string;
 }
 

@@ -19,9 +19,8 @@ export const SNAPSHOT_FILE: FileFormat = { magic: "weir-snapshot", version: 1 };
 export const PEER_INSTANCES_FILE: FileFormat = { magic: "weir-peer-copies", version: 1 };
 export const JOURNAL_FILE: FileFormat = { magic: "weir-journal", version: 1 };
 /**
- * Resources and their latest revisions, as JSON. Version 1 has only `balancing` policies. Version 3 adds rules with
- * mandatory filters, version 4 adds the fields of the `route-guards` capability, and version 5 adds NamespaceAccess.
- * Versions 6 and 7 mark a guarded Route that has a fallback or `bufferBody`. Version 8 adds MeshAccess, and `grpc` in
+ * Resources and their latest revisions, as JSON. Version 1 has only `balancing` policies. Versions 2 to 8 share one
+ * layout, and each marks an access restriction that earlier releases would ignore: version 8 a MeshAccess, or `grpc` in
  * an Access.
  */
 export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 8 };

@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { promisify } from "node:util";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { PUBLIC_REQUEST_HEADER } from "../../../src/proxy/core/public-request.ts";
 import { interfaceAddresses } from "../../../src/shared/network/interface-addresses.ts";
@@ -187,17 +187,6 @@ test.each([
   ["db:5432/udp", "is no upstream"],
 ])("an agent rejects the invalid upstream setting %s", (upstream, message) => {
   expect(() => agentConfigFrom({ flags: { upstream }, env: {} })).toThrow(message);
-});
-
-test("for older replicas, an agent labels an instance with weir-not-http if its HTTP port speaks another protocol [full]", async () => {
-  const mesh = await aMeshWithIdentities();
-  vi.spyOn(mesh.plane.statusReports, "isReadByAll").mockReturnValue(false);
-  const port = await greeter("220 ready\r\n");
-  const agent = await mesh.agent(orders, settings({ instances: [{ service: "orders", port }] }));
-  await waitUntil(async () =>
-    expect(await page(agent, "/endpoints")).toMatch(new RegExp(`"weir-not-http": ?"port ${port} `)),
-  );
-  expect(await page(agent, "/endpoints")).toContain("weir-tls");
 });
 
 test("the agent loses no bytes when a transfer ends exactly on a TLS record boundary [full]", async () => {

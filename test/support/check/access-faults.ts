@@ -1,6 +1,8 @@
 import type { ServiceCallers } from "../../../src/api/callers.ts";
+import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { type CheckFaultCase, type FactsChange, withOrders as instances } from "./changes.ts";
 import { aClusterSummary } from "./cluster.ts";
+import { withReported } from "./status-faults.ts";
 
 export function orders(of: Partial<ServiceCallers>): FactsChange {
   const none = { callers: [], openPorts: [], plaintextInstances: [], plaintextCount: 0 };
@@ -49,18 +51,6 @@ export const ACCESS_FAULT_CASES: readonly CheckFaultCase[] = [
     mends: /--inbound auto/,
   },
   {
-    id: "namespace-not-isolated",
-    change: (well) => ({
-      ...orders({ isIsolated: true })(well),
-      cluster: {
-        ...(well.cluster ?? aClusterSummary()),
-        waiting: [{ capability: "namespace-access", replicaIds: ["two"], message: "" }],
-      },
-    }),
-    says: /ignore the resource: two/,
-    mends: /upgrade/,
-  },
-  {
     id: "mesh-access-ignored",
     change: (well) => ({
       ...orders({ isClosedByDefault: true })(well),
@@ -98,10 +88,20 @@ export const ACCESS_FAULT_CASES: readonly CheckFaultCase[] = [
   },
   {
     id: "port-not-http",
-    change: instances(
-      { id: "a", metadata: new Map([["weir-not-http", "port 443 expects TLS"]]) },
-      { id: "b" },
-    ),
+    change: (well) => {
+      const facts = instances(
+        { id: "a", registrationId: "r" as RegistrationId },
+        { id: "b" },
+      )(well);
+      const protocolMismatch = { port: 443, evidence: "expects TLS" };
+      const report = {
+        agentId: "a",
+        service: "default/orders",
+        instanceId: "a",
+        registrationId: "r",
+      };
+      return withReported({ instances: [{ ...report, protocolMismatch }] })(facts);
+    },
     says: /port 443 expects TLS/,
     mends: /--protocol tcp/,
   },

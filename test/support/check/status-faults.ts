@@ -1,7 +1,7 @@
 import type { ReportedStatus } from "../../../src/shared/core/status-report.ts";
 import type { CheckFaultCase, FactsChange } from "./changes.ts";
 
-function withReported(of: Partial<ReportedStatus>): FactsChange {
+export function withReported(of: Partial<ReportedStatus>): FactsChange {
   return (well) => ({ ...well, reported: well.reported && { ...well.reported, ...of } });
 }
 

@@ -79,7 +79,7 @@ export async function openApplication(
     prepare: prepareProxy,
   } = await openProxy(first, runtime, { ...options, portBlocker }, cleanup);
   const servicePorts = new ServicePortManager(
-    proxy.plane,
+    proxy.plane.table,
     systemClock,
     log,
     first.keepTcpPortsOpen,

@@ -5,11 +5,10 @@ import { settingsFor } from "../../../proxy/settings.ts";
 import { TrafficReporter } from "../../../proxy/telemetry/traffic-reporter.ts";
 import { ServiceTable } from "../../../proxy/upstream/service-table.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
-import { hasNoInstanceFailure } from "../../../telemetry/core/request-rows.ts";
 import { agentConfigFrom } from "../config.ts";
 import { ServicePortManager } from "./service-ports.ts";
 
-function aPortWithoutInstances(keepsOpen: boolean, needsLegacyStatus = true) {
+function aPortWithoutInstances(keepsOpen: boolean) {
   const [clock, config] = [new FakeClock(), agentConfigFrom({ flags: {}, env: {} })];
   const table = new ServiceTable({
     clock,
@@ -24,8 +23,8 @@ function aPortWithoutInstances(keepsOpen: boolean, needsLegacyStatus = true) {
   });
   table.subscribe("default", "db");
   const setAccepting = vi.fn(async () => {});
-  const ports = new ServicePortManager({ table, needsLegacyStatus }, clock, quietLog, keepsOpen);
-  const stop = ports.follow({
+  const ports = new ServicePortManager(table, clock, quietLog, keepsOpen);
+  ports.follow({
     address: "db:5432",
     service: serviceKey("default", "db"),
     destination: {},
@@ -38,18 +37,8 @@ function aPortWithoutInstances(keepsOpen: boolean, needsLegacyStatus = true) {
     clock.advance(ms);
     return reporter.take(table.upstreams(), "");
   };
-  return { ports, setAccepting, stop, reportAfter };
+  return { ports, setAccepting, reportAfter };
 }
-
-test("a closed local port of a TCP service is reported to older replicas as failed calls, so that alarms can fire", () => {
-  const { setAccepting, stop, reportAfter } = aPortWithoutInstances(false);
-  expect(setAccepting.mock.calls).toEqual([[false]]);
-  const report = reportAfter(60_000);
-  expect(report).toMatchObject([{ service: "db", unavailable: 6 }]);
-  expect(report.map((one) => !one.isServed && hasNoInstanceFailure(one))).toEqual([true]);
-  stop();
-  expect(reportAfter(60_000)).toEqual([]);
-});
 
 test("with keepTcpPortsOpen, the port of a service without instances stays open", () => {
   const { setAccepting, reportAfter } = aPortWithoutInstances(true);
@@ -57,7 +46,8 @@ test("with keepTcpPortsOpen, the port of a service without instances stays open"
 });
 
 test("a closed local port appears in the status, and counts no failed calls", () => {
-  const { ports, reportAfter } = aPortWithoutInstances(false, false);
+  const { ports, setAccepting, reportAfter } = aPortWithoutInstances(false);
+  expect(setAccepting.mock.calls).toEqual([[false]]);
   expect(ports.closedPorts()).toMatchObject([
     { service: "default/db", address: "db:5432", isServiceUp: false },
   ]);

@@ -1,4 +1,3 @@
-import type { DataPlane } from "../../../proxy/data-plane.ts";
 import {
   hasUsableDestination,
   portForNewConnection,
@@ -10,20 +9,13 @@ import { portOf } from "../../../shared/core/host-port.ts";
 import type { Port } from "../../../shared/core/instance.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import { NO_INSTANCE_RESULT } from "../../../shared/core/request-outcome.ts";
 import type { ClosedPort } from "../../../shared/core/status-report.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import type { ServicePort } from "./service-port.ts";
 
 /** How often the agent tries to reopen a port that another process has taken. */
 const RETRY_MS = 1_000;
-
-/** For replicas that read no status reports, a closed port records one failed call per interval to trigger alarms. */
-const FAILURE_EVERY_MS = 10_000;
-
-type Plane = Pick<DataPlane, "table" | "needsLegacyStatus">;
 
 interface PortState {
   /** Whether the service uses TCP. The value is kept after the last instance deregisters. */
@@ -35,7 +27,6 @@ interface PortState {
   /** Why the port could not be reopened. */
   problem?: string | undefined;
   cancelRetry?: () => void;
-  stopCounting?: (() => void) | undefined;
 }
 
 /**
@@ -43,7 +34,6 @@ interface PortState {
  * take an accepted connection as proof that the server is up.
  */
 export class ServicePortManager {
-  readonly #plane: Plane;
   readonly #table: ServiceTable;
   readonly #clock: Clock;
   readonly #log: Log;
@@ -51,10 +41,9 @@ export class ServicePortManager {
   readonly #ports = new Map<ServicePort, PortState>();
 
   /** @param keepsOpen the setting `keepTcpPortsOpen` */
-  constructor(plane: Plane, clock: Clock, log: Log, keepsOpen: boolean) {
+  constructor(table: ServiceTable, clock: Clock, log: Log, keepsOpen: boolean) {
     this.#keepsOpen = keepsOpen;
-    this.#plane = plane;
-    this.#table = plane.table;
+    this.#table = table;
     this.#clock = clock;
     this.#log = log;
   }
@@ -68,7 +57,6 @@ export class ServicePortManager {
     return () => {
       unobserve();
       state.cancelRetry?.();
-      state.stopCounting?.();
       this.#table.entry(port.service)?.upstream.standby?.ports.configured.delete(port);
       this.#ports.delete(port);
     };
@@ -120,10 +108,6 @@ export class ServicePortManager {
       this.#keepsOpen || !state.isTcp || portOf(port.address) === 0 || this.#hasInstance(port);
     if (isAccepting !== state.isAccepting) {
       state.isAccepting = isAccepting;
-      state.stopCounting?.();
-      state.stopCounting = isAccepting
-        ? undefined
-        : repeatEvery(this.#clock, FAILURE_EVERY_MS, () => this.#countFailure(port));
       void this.#apply(port, state);
     }
     if (upstream !== undefined) this.#logChange(port, state);
@@ -153,13 +137,6 @@ export class ServicePortManager {
         "the port refuses connections until its service has a usable instance",
       );
     }
-  }
-
-  #countFailure({ service }: ServicePort): void {
-    const stats = this.#table.entry(service)?.upstream.stats;
-    if (stats === undefined || !this.#plane.needsLegacyStatus) return;
-    stats.unavailable += 1;
-    stats.requests.add("", "", NO_INSTANCE_RESULT, 0);
   }
 
   /** Whether the service, or any service to which its routes lead, has a usable instance or is restarting. */

@@ -46,7 +46,12 @@ export async function openBridge(
   const names = new ContainerNames(deps, () => addresses);
   await gateway.ensure();
   // Closed ports are not reported as faults, because an address outlives the containers that called it.
-  const servicePorts = new ServicePortManager(deps.plane, clock, log, host.config.keepTcpPortsOpen);
+  const servicePorts = new ServicePortManager(
+    deps.plane.table,
+    clock,
+    log,
+    host.config.keepTcpPortsOpen,
+  );
   const addresses: ServiceAddresses = new ServiceAddresses({
     subnet,
     clock,

@@ -27,7 +27,6 @@ test.each([
         placed: { ...local, programHost: "10.0.0.7" },
         enforcesRules: () => hasRules,
         hasServed: () => false,
-        changed() {},
       },
       { clock, log: { ...quietLog, warn }, whyNotHttp: async () => undefined },
     );
@@ -50,7 +49,7 @@ test("a host name is reported while it has several addresses of one family", asy
   ];
   const nameResolver = { addresses: async () => answers.shift() ?? [] };
   const review = new InstanceSetupChecker(
-    { placed, enforcesRules: () => false, hasServed: () => false, changed() {} },
+    { placed, enforcesRules: () => false, hasServed: () => false },
     { clock, log: { ...quietLog, warn }, whyNotHttp: async () => undefined, nameResolver },
   );
   review.start();

@@ -37,7 +37,6 @@ export interface CheckedInstance {
   enforcesRules(): boolean;
   /** Whether the inbound listener of the port with this index has relayed a successful response. */
   hasServed(portIndex: number): boolean;
-  changed(): void;
 }
 
 /**
@@ -128,7 +127,6 @@ export class InstanceSetupChecker {
       this.#cancel = clock.after(AGAIN_AFTER_MS, () => void this.#checkProtocol());
     if (isDeepStrictEqual(found, this.#mismatch)) return;
     this.#mismatch = found;
-    this.#instance.changed();
     if (found !== undefined)
       log.warn(
         { instance: this.#instance.placed.key },

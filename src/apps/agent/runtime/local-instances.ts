@@ -14,7 +14,7 @@ import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import type { InboundListenerSpec } from "../../../proxy/inbound-listener-spec.ts";
 import { type InboundPort, InboundPorts } from "../../../proxy/inbound-ports.ts";
 import type { InboundPathOptions, OpenRequest } from "../../../proxy/request/inbound-path.ts";
-import { NOT_HTTP_LABEL, withAgentLabels } from "../../../shared/core/agent-labels.ts";
+import { withAgentLabels } from "../../../shared/core/agent-labels.ts";
 import { BoundedMap } from "../../../shared/core/bounded-map.ts";
 import type { Port } from "../../../shared/core/instance.ts";
 import { speaksMeshTls, withMeshTlsMark } from "../../../shared/core/mesh-tls.ts";
@@ -25,11 +25,7 @@ import {
   REQUEST_OUTCOMES,
 } from "../../../shared/core/request-outcome.ts";
 import { PAUSE_LABEL, restartAnnouncement } from "../../../shared/core/restart-hold.ts";
-import {
-  describeMismatch,
-  type ProtocolMismatch,
-  type SetupWarning,
-} from "../../../shared/core/status-report.ts";
+import type { ProtocolMismatch, SetupWarning } from "../../../shared/core/status-report.ts";
 import type { BindOptions, OpenListener } from "../../../shared/listener/listener.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import { pause } from "../../../shared/timing/pause.ts";
@@ -157,13 +153,6 @@ export class LocalInstances {
   setLastResort({ key, restartHoldMs }: InboundInstance, isLastResort: boolean): void {
     const holdMs = restartHoldMs ?? this.#config().restartHold ?? 0;
     if (holdMs > 0) this.#plane.announceRestart(key, restartAnnouncement(holdMs, isLastResort));
-  }
-
-  /** Adds or removes the labels from which older replicas learn of protocol mismatches. */
-  relabelMismatches(): void {
-    if (this.#left !== undefined) return;
-    for (const served of this.#current.values())
-      if (served.review.mismatch !== undefined) this.#relabel(served);
   }
 
   /** @returns a function that updates the registrations; call it at the commit, after the data plane has started */
@@ -313,9 +302,6 @@ export class LocalInstances {
       enforcesRules: () => this.#plane.security?.gateOf(serviceOf(placed)).enforcesRules === true,
       hasServed: (index) =>
         (ports.listeners[index]?.handler.counter.requests.totals.success ?? 0) > 0,
-      changed: () => {
-        if (this.#plane.needsLegacyStatus) this.#relabel(served);
-      },
     };
     const served: ServedInstance = {
       configured,
@@ -387,10 +373,8 @@ export class LocalInstances {
     const marked = speaksMeshTls(placed.instance)
       ? withMeshTlsMark(instance.metadata)
       : instance.metadata;
-    const mismatch = this.#plane.needsLegacyStatus ? review.mismatch : undefined;
     const metadata = withAgentLabels(marked, {
       ...review.labels,
-      [NOT_HTTP_LABEL]: mismatch && describeMismatch(mismatch),
       [PAUSE_LABEL]: pauseId,
     });
     const bound = ports.instanceToRegister([...listeners.addresses.values()]).instance.ports;

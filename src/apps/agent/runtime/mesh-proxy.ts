@@ -112,7 +112,6 @@ export class MeshProxy {
           dockerProblems: () =>
             this.#statusSources.flatMap((source) => source.dockerProblems?.() ?? []),
           mismatchOf: (key) => this.instances.mismatchOf(key),
-          onLegacyChange: () => this.instances.relabelMismatches(),
         },
         onRegistration: (view) => this.instances.registrationChanged(view),
       },

@@ -71,7 +71,12 @@ async function roleOf(
 ): Promise<WorkerRole> {
   if (!isGateway(config)) {
     const { keepTcpPortsOpen } = config as ApplicationConfig;
-    const servicePorts = new ServicePortManager(proxy.plane, clock, deps.log, keepTcpPortsOpen);
+    const servicePorts = new ServicePortManager(
+      proxy.plane.table,
+      clock,
+      deps.log,
+      keepTcpPortsOpen,
+    );
     const options = { ...deps, handler: proxy.plane.path, servicePorts };
     return {
       listeners({ config: wanted, upstreams = [] }) {

@@ -63,10 +63,6 @@ export class WatchAccess implements WatchService {
     this.#statusReports = statusReports;
   }
 
-  sharesStatus(): boolean {
-    return this.#statusReports.isReadByAll();
-  }
-
   open(caller: Principal, hello: Omit<WatchHello, "peer">, sink: WatchSink): WatchSession {
     if (!isInstanceId(hello.agentId)) {
       const description = `${quoteUntrusted(hello.agentId)} is not an agent id: 1..128 of letters, digits and . _ : @ -`;

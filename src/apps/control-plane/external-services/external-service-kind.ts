@@ -78,7 +78,6 @@ export const EXTERNAL_SERVICE: ResourceKind<ExternalServiceSpec> = {
   schema,
   isForAgents: true,
   violationsFor: caViolations,
-  capability: "external-services",
   needsNoInstances: () => true,
   excludesInstances: true,
   whyInvalidName: ({ namespace, name }) =>

@@ -23,8 +23,6 @@ export interface SharedAccessRules {
   /** Whether this replica has the resources, from the store or its own disk. */
   hasCopy(): boolean;
   count(): AccessChangeCount;
-  /** Whether any known replica runs an earlier release that does not count access-control changes. */
-  hasEarlierReplica(): boolean;
-  /** Rewrites the access-control resources that lack a change count, once all replicas support counting. */
+  /** Rewrites the access-control resources that lack a change count, as earlier releases stored them. */
   recount(): Promise<void>;
 }

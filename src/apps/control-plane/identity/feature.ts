@@ -4,7 +4,7 @@ import type { Log } from "../../../shared/log/log.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { IdentityGuard } from "./identity-guard.ts";
 import { identityService } from "./io/api/identity-server.ts";
-import { AUTHORITY, authorityStore, missingCapabilityFinder } from "./resource-authority-store.ts";
+import { AUTHORITY, authorityStore } from "./resource-authority-store.ts";
 import type { IdentityContext, StartedIdentity } from "./start-identity.ts";
 
 export interface IdentityParts extends Partial<Pick<StartedIdentity, "ca" | "unjoined">> {
@@ -26,7 +26,7 @@ export const identity = {
     const { ca, unjoined, resources, guard, log, fenced = () => undefined } = parts;
     unjoined?.follow(resources.store, log, fenced);
     ca?.whenRevoked(fenced);
-    ca?.start(authorityStore(resources, missingCapabilityFinder(parts)), () => replicasOf(parts));
+    ca?.start(authorityStore(resources), () => replicasOf(parts));
     return { api: undefined, grpc: () => [identityService({ ca, guard, log })] };
   },
 };

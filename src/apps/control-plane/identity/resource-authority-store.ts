@@ -1,6 +1,4 @@
 import { z } from "zod";
-import type { WaitingFeature } from "../../../replication/core/feature-gate.ts";
-import type { ReplicaCapability } from "../../../shared/core/capabilities.ts";
 import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { MISSING_RESOURCE_ETAG, resourceKey } from "../../../shared/core/resource.ts";
@@ -29,9 +27,6 @@ const NAME = serviceKey("default", "mesh");
 
 export const AUTHORITY_KEY = resourceKey(AUTHORITY_KIND, NAME);
 
-/** Lists the replicas that lack a capability. Returns `undefined` if all replicas are known to have it. */
-export type CapabilityGapFinder = (capability: ReplicaCapability) => readonly string[] | undefined;
-
 async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Revision) {
   const expected = spec === undefined ? MISSING_RESOURCE_ETAG : etag;
   await store
@@ -42,11 +37,7 @@ async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Rev
     });
 }
 
-function sharedGuards(
-  store: ResourceStore,
-  shared: SharedStore,
-  lacking: CapabilityGapFinder,
-): SharedAccessRules {
+function sharedGuards(store: ResourceStore, shared: SharedStore): SharedAccessRules {
   let seen: { readonly at: string; readonly count: number; readonly uncounted: Revision[] };
   /** Counts access-control changes. Cached, because it runs every second and there may be thousands of resources. */
   const poll = (): typeof seen => {
@@ -63,30 +54,17 @@ function sharedGuards(
     wasRead: () => shared.wasRead,
     hasCopy: () => store.history.lastRevision > 0 || store.state.isWritable,
     count: () => ({ store: shared.identity, count: poll().count }),
-    hasEarlierReplica: () => (lacking("counted-guards")?.length ?? 0) > 0,
     async recount() {
-      if (!store.state.isWritable || lacking("counted-guards") !== undefined) return;
+      if (!store.state.isWritable) return;
       await Promise.all(poll().uncounted.map((one) => rewrite(store, one)));
     },
   };
 }
 
-export function missingCapabilityFinder({
-  admin,
-}: {
-  readonly admin: { cluster(): { waiting: readonly WaitingFeature[] } | undefined };
-}): CapabilityGapFinder {
-  return (name) =>
-    admin.cluster()?.waiting.find(({ capability }) => capability === name)?.replicaIds;
-}
-
-export function authorityStore(
-  resources: Resources,
-  lacking: CapabilityGapFinder = () => undefined,
-): AuthorityStore {
+export function authorityStore(resources: Resources): AuthorityStore {
   const { store } = resources;
   return {
-    shared: store.shared && sharedGuards(store, store.shared, lacking),
+    shared: store.shared && sharedGuards(store, store.shared),
     read() {
       const { spec: json = "", etag = MISSING_RESOURCE_ETAG } =
         store.history.get(AUTHORITY_KEY) ?? {};

@@ -1,8 +1,4 @@
-import {
-  claimKeyOf,
-  LIMITS_KIND,
-  type LimitsSpec,
-} from "../../../routing/core/limits/limit-spec.ts";
+import { LIMITS_KIND, type LimitsSpec } from "../../../routing/core/limits/limit-spec.ts";
 import { limitsSchema } from "../../../routing/schema/limits-schema.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
@@ -11,6 +7,4 @@ export const LIMITS: ResourceKind<LimitsSpec> = {
   description: "Rate limits and concurrency limits for the requests to a service.",
   schema: limitsSchema,
   isForAgents: true,
-  capability: "limits",
-  capabilityOf: (spec) => (JSON.parse(spec).rates?.some(claimKeyOf) ? "route-filters" : undefined),
 };

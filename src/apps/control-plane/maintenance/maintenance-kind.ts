@@ -82,7 +82,6 @@ export const MAINTENANCE: ResourceKind<MaintenanceSpec> = {
   isForAgents: false,
   scope: "mesh",
   maxCount: 1_000,
-  capability: "maintenance",
   writtenBy: "weir maintenance",
 };
 

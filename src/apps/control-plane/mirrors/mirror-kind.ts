@@ -14,6 +14,5 @@ export const MIRROR: ResourceKind<MirrorSpec> = {
   }),
   isForAgents: false,
   scope: "mesh",
-  capability: "mirrors",
   writtenBy: "weir mirror",
 };

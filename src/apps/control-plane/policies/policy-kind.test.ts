@@ -5,8 +5,6 @@ import {
   XdsTestClient,
 } from "../../../../test/support/control-plane/xds-client.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
-import { sendOtherReleaseHeartbeats } from "../../../../test/support/replication/other-release.ts";
-import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { Cluster } from "../../../gen/envoy/config/cluster/v3/cluster.ts";
 import { AGENT_CAPABILITIES } from "../../../shared/core/capabilities.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
@@ -44,29 +42,15 @@ test("`ejection` must be a boolean, and survives changes of the balancing", asyn
   ]);
 });
 
-test("`ejection` is rejected while a replica does not support it", async () => {
-  const pair = new ReplicaPair();
-  const plane = aControlPlane(pair.clock, {
-    cluster: pair.join("one"),
-    replicaId: "one",
-    settleAfterMs: 3_000,
-  });
-  sendOtherReleaseHeartbeats(pair, "old", { capabilities: ["resources", "regions"] });
-  await pair.pass(5_000);
-  await expect(apply(plane, { ejection: true, minInstances: 2 })).rejects.toThrow(
-    /\(ejection-policy\) waits .*: old$/,
-  );
-});
-
 test.each([
-  [false, "an older", ["its release reads no ejection-policy; upgrade it"]],
-  [true, "an older", []],
+  [false, "a custom", ["its release reads no resources; upgrade it"]],
+  [true, "a custom", []],
   [false, "a current", []],
 ])(
   "with `ejection: %s`, %s agent is pending for the reasons %j",
   async (ejection, release, expected) => {
     const { plane } = withOrders();
-    const capabilities = release === "a current" ? AGENT_CAPABILITIES : ["resources"];
+    const capabilities = release === "a current" ? AGENT_CAPABILITIES : [];
     const agent = new TestAgent(plane, "web", true, [], "", { capabilities }).watch();
     await apply(plane, { ejection });
     const view = plane.replica.resolve(ORDERS);

@@ -76,13 +76,7 @@ export const POLICY: ResourceKind<PolicySpec> = {
     "The load balancing policy of a service. Overrides the policy that the service's instances register.",
   schema,
   isForAgents: true,
-  // The other fields also reach agents of release 0.1, as service defaults and endpoint weights, or need a Region.
+  // The other fields reach every agent as service defaults and endpoint weights, or need a Region.
   agentCapabilityOf: (spec) =>
-    (JSON.parse(spec) as PolicySpec).ejection === false ? "ejection-policy" : undefined,
-  capabilityOf: (spec) => {
-    const { ejection, minInstances, rollout } = JSON.parse(spec) as PolicySpec;
-    if (ejection !== undefined) return "ejection-policy";
-    if (minInstances !== undefined) return "regions";
-    return rollout ? "automatic-rollouts" : undefined;
-  },
+    (JSON.parse(spec) as PolicySpec).ejection === false ? "resources" : undefined,
 };

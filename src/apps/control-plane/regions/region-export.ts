@@ -74,10 +74,6 @@ export class RegionExport implements WatchService {
     });
   }
 
-  sharesStatus(): boolean {
-    return false;
-  }
-
   /** The stream is always an observer, because drains must never wait for another region. */
   open(
     { peer }: Principal,

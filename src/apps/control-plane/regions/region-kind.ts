@@ -71,7 +71,6 @@ export const REGION: ResourceKind<RegionSpec> = {
   schema,
   isForAgents: false,
   scope: "mesh",
-  capability: "regions",
   needsIdentityPermission: true,
   affectsAllServices: true,
   maxCount: MAX_REGIONS,

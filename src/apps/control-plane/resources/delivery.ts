@@ -143,10 +143,13 @@ export class ResourceDelivery {
       const { spec, revision = 0 } = this.#store.history.get(resourceKey(kind.name, service)) ?? {};
       return kind.isForAgents && spec !== undefined ? { kind, spec, revision } : [];
     });
-    const resources = stored.flatMap(({ kind, spec, revision }): DeliveredResource[] => {
-      const forms = Object.entries(kind.deliveredAs?.(spec) ?? { [kind.name]: spec });
-      return forms.map(([name, form]) => ({ kind: name, spec: form, revision }));
-    });
+    const resources = stored.map(
+      ({ kind, spec, revision }): DeliveredResource => ({
+        kind: kind.name,
+        spec: kind.deliveredAs?.(spec) ?? spec,
+        revision,
+      }),
+    );
     const needsNoInstances = stored.some(({ kind, spec }) => {
       const { data } = kind.needsNoInstances ? kind.schema.safeParse(JSON.parse(spec)) : {};
       return data !== undefined && kind.needsNoInstances?.(data);
@@ -209,7 +212,5 @@ function agentCapability(
 ): string | undefined {
   if (kind?.agentCapabilityOf) return kind.agentCapabilityOf(spec ?? "{}");
   // Agents receive an inherited resource in the form of kinds that they already know.
-  if (!kind?.isForAgents) return kind?.applyToService ? "resources" : undefined;
-  const capability = spec === undefined ? spec : (kind.capabilityOf?.(spec) ?? kind.capability);
-  return capability ?? "resources";
+  return kind?.isForAgents || kind?.applyToService ? "resources" : undefined;
 }

@@ -38,14 +38,17 @@ export interface ResourceKind<Spec = unknown> {
   dangersOf?(spec: Spec, service: ServiceKey): string[];
   /** Completes an applied or restored spec with fields of the stored spec that the control plane has filled in. */
   inherit?(spec: Spec, stored: Spec): Spec;
-  /** The capability that all replicas need to store this kind, and agents to apply it. Default: `resources`. */
+  /** The capability that all replicas need to store this kind. Default: `resources`. */
   readonly capability?: ReplicaCapability;
   /** Overrides `capability` for a spec with fields that a later release added. @param spec valid JSON of the kind */
   capabilityOf?(spec: string): ReplicaCapability | undefined;
-  /** Overrides both for agents. Returns `undefined` if any agent can apply the spec. @param spec `{}` for a deletion */
+  /**
+   * Returns the capability that agents need to apply a spec, or `undefined` if any agent can. Default: `resources`.
+   * @param spec `{}` for a deletion
+   */
   agentCapabilityOf?(spec: string): string | undefined;
-  /** Returns the specs that agents receive, by kind. Default: the spec itself. @param spec JSON of any release */
-  deliveredAs?(spec: string): Readonly<Record<string, string>> | undefined;
+  /** Returns the spec that agents receive. Default: the spec itself. @param spec JSON of any release */
+  deliveredAs?(spec: string): string | undefined;
   /** For the scope `namespace`, or with `onlyName`: returns the resources that agents receive for one covered service. */
   applyToService?(
     stored: DeliveredResource,

@@ -70,7 +70,6 @@ export interface ValueSigner {
 export interface SecurityChangeEvidence {
   /** The number of changes to security resources that the certificate authority has recorded. */
   readonly leastCount: number;
-  readonly hasEarlierReplica: boolean;
 }
 
 export interface SavedResources {

@@ -116,10 +116,10 @@ test("a resource is rejected if all resources together would exceed 64 MiB [full
   expect([page.items.length, page.nextPageToken]).toEqual([4, "Note/default/s100"]);
 });
 
-test("only balancing policies are accepted while an older replica is running", async () => {
-  const resources = open(() => "r2 is older");
+test("only balancing policies are accepted while the replica has not reached the others", async () => {
+  const resources = open(() => "r2 is not reached");
   await resources.apply([note("a", { balancing: "random" }, { kind: "Policy" })], ANY);
-  await expect(resources.apply([note("a")], ANY)).rejects.toThrow("r2 is older");
+  await expect(resources.apply([note("a")], ANY)).rejects.toThrow("r2 is not reached");
 });
 
 test("a wait for a resource change lists an agent that has not acknowledged the change or cannot read the resource kind", async () => {

@@ -84,10 +84,6 @@ export const RIGHTS: ResourceKind<RightsSpec> = {
   description:
     "Control plane permissions that identities have in addition to the permissions of their roles.",
   schema,
-  capabilityOf(spec) {
-    const { grants = [] } = JSON.parse(spec) as RightsSpec;
-    return grants.some(({ verbs }) => verbs.includes("tap")) ? "tap" : undefined;
-  },
   isForAgents: false,
   scope: "mesh",
 };

@@ -15,7 +15,6 @@ import {
   startRelease,
 } from "./core/releases.ts";
 import {
-  isFirstRelease,
   isRolloutFinished,
   type PartialRolloutSettings,
   type RolloutSpec,
@@ -52,8 +51,6 @@ export function rolloutAccess(parts: Parts): RolloutService {
         const next = startRelease(service, plan, former, context);
         if (next !== former) checkPlan(parts, service, to);
         if (typeof next === "string") throw conflict(next);
-        // A leader of an earlier release would never end it.
-        if (next !== former && isFirstRelease(next)) resources.needAllReplicas("first-releases");
         kept = next === former ? next : undefined;
         return next;
       });

@@ -39,7 +39,7 @@ export const ROLLOUT: ResourceKind<RolloutSpec> = {
     "The state of a service's latest rollout. Written by `weir rollout` and by the control plane's leader.",
   schema,
   isForAgents: true,
-  capability: "routes",
+  agentCapabilityOf: () => "routes",
   writtenBy: "weir rollout",
   conflictWith(spec, { service, kind, json }) {
     if (kind !== ROUTE_KIND || isRolloutFinished(spec)) return undefined;

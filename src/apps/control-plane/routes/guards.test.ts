@@ -10,12 +10,11 @@ import {
   SAMPLE_REQUESTS,
   type SampleRequest,
 } from "../../../../test/support/mesh/generated-routes.ts";
-import { hasFilterFields, hasGuardFields } from "../../../routing/core/guarded-route.ts";
+import { withoutGuards } from "../../../routing/core/guarded-route.ts";
 import type { MatchSpec, RouteSpec } from "../../../routing/core/route-spec.ts";
 import type { ServiceRules } from "../../../routing/core/service-rules.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { guardBypassWarnings } from "./core/bypassed-guards.ts";
-import { ROUTE } from "./route-kind.ts";
 
 const SEEDED = { seed: 1, numRuns: 150 };
 const networks = { allow: ["10.0.0.0/8"] };
@@ -31,10 +30,6 @@ function requestsOf(matches: readonly MatchSpec[]): SampleRequest[] {
 
 function guardsFor(rules: ServiceRules, request: SampleRequest): string[] {
   return routeDecisionFor(rules, request).handling.filters?.map(({ rule }) => rule) ?? [];
-}
-
-function formOf(kind: string, route: RouteSpec): RouteSpec {
-  return JSON.parse(ROUTE.deliveredAs?.(JSON.stringify(route))?.[kind] ?? "");
 }
 
 test("`weir apply` warns about every rule that lets requests bypass another rule's access restrictions [full]", async () => {
@@ -72,11 +67,8 @@ test("a Route's guard protects every request that it matches, whichever rule rou
   const someRules = fc.array(fc.record({ matches: arbitraryMatches }), { maxLength: 4 });
   const property = fc.property(arbitraryLocations, someRules, (matches, specs) => {
     const route = { guards: [{ matches, networks }], rules: specs };
-    const [rules, earlier, earliest] = [
-      compileRouteSpec(route),
-      compileRouteSpec(formOf("FilteredRoute", route)),
-      compileRouteSpec(formOf("Route", route)),
-    ];
+    const rules = compileRouteSpec(route);
+    const guardless = compileRouteSpec(withoutGuards(route));
     const servedBy = (
       form: ServiceRules,
       requests: SampleRequest[],
@@ -88,16 +80,7 @@ test("a Route's guard protects every request that it matches, whichever rule rou
     const guarded = SAMPLE_REQUESTS.filter((one) => guardsFor(rules, one).length > 0);
     const matching = requestsOf(matches);
     expect(matching.filter((one) => !guarded.includes(one))).toEqual([]);
-    expect([
-      servedBy(rules, guarded, false),
-      servedBy(earlier, guarded),
-      servedBy(earliest, matching),
-    ]).toEqual([[], [], []]);
-    expect([
-      hasGuardFields(earlier.spec),
-      hasGuardFields(earliest.spec),
-      hasFilterFields(earliest.spec),
-    ]).toEqual([false, false, false]);
+    expect([servedBy(rules, guarded, false), servedBy(guardless, matching)]).toEqual([[], []]);
   });
   await fc.assert(property, SEEDED);
 });
@@ -282,33 +265,11 @@ test("a stored Route with an open path can be imported and applied again, but no
   );
 });
 
-test("a Route converted for older agents returns 503 only for rules whose restrictions they cannot enforce", () => {
-  const otherIssuers = [{ ...jwt, issuer: "c", claimHeaders: { user: "sub" } }];
-  const route: RouteSpec = {
-    errorPages: [{ body: "Sorry" }],
-    cors: { allowOrigins: ["capacitor://localhost"] },
-    guards: [{ matches: [ADMIN], networks }],
-    rules: [
-      { matches: [{ host: "a" }], jwt: { ...jwt, otherIssuers } },
-      { matches: [{ host: "b" }], jwt: { ...jwt, requiredClaims: { role: "admin" } } },
-    ],
-  };
-  const earlier = compileRouteSpec(formOf("FilteredRoute", route));
-  const { rule, changes } = routeDecisionFor(earlier, { host: "a", path: "/" });
-  expect([
-    hasGuardFields(earlier.spec),
-    rule.name,
-    rule.spec.jwt,
-    changes?.request?.removed,
-  ]).toEqual([false, "rule-1", jwt, new Set(["user"])]);
-  expect(routeDecisionFor(earlier, { host: "b", path: "/" }).backend.status).toBe(503);
-});
-
-test("a Route too large to convert for older agents makes them return 503", () => {
+test("a Route too large to convert for xDS clients makes them return 503", () => {
   const rules = Array.from({ length: 1_100 }, (_, i) => ({ matches: [{ host: `h${i}.test` }] }));
   const guard = { matches: ["/a", "/b", "/c"].map((prefix) => ({ path: { prefix } })), networks };
-  expect(formOf("FilteredRoute", { guards: [guard], rules }).rules).toEqual([
-    { name: "guard-1", response: { status: 503 } },
+  expect(withoutGuards({ guards: [guard], rules }).rules).toEqual([
+    { name: "guard-1", backends: [{ status: 503 }], whenEmpty: "fail" },
   ]);
   expect(guardBypassWarnings(compileRouteSpec({ rules: [guard, ...rules] })).at(-1)).toContain(
     "too many",
@@ -358,27 +319,5 @@ test.each([
   (regex, path, isGuarded) => {
     const rules = compileRouteSpec({ guards: [{ matches: [{ path: { regex } }], networks }] });
     expect(guardsFor(rules, { host: "a", path })).toEqual(isGuarded ? ["guard-1"] : []);
-  },
-);
-
-test.each<RouteSpec>([
-  { guards: [{ jwt: { ...jwt, claimHeaders: { proxy_user: "sub" } } }] },
-  {
-    guards: [{ matches: [ADMIN], networks }],
-    rules: [
-      { matches: [{ path: { regex: "/\\admin|/[[:digit:]]" }, headers: { v: { regex: "\\z" } } }] },
-    ],
-  },
-])(
-  "older agents receive a valid Route that returns 503 if they cannot enforce the Route %j",
-  (route) => {
-    for (const kind of ["FilteredRoute", "Route"]) {
-      const { backend } = routeDecisionFor(compileRouteSpec(formOf(kind, route)), {
-        host: "a",
-        path: "/admin",
-        v: "z",
-      });
-      expect(backend.status).toBe(503);
-    }
   },
 );

@@ -7,8 +7,6 @@ import {
 } from "../../../../test/support/control-plane/xds-client.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { markedCodeBlocksIn } from "../../../../test/support/docs/text-fences.ts";
-import { sendOtherReleaseHeartbeats } from "../../../../test/support/replication/other-release.ts";
-import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { rulesWithoutFilters } from "../../../discovery/view-rules.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { resourceKey } from "../../../shared/core/resource.ts";
@@ -111,7 +109,7 @@ test("a service without instances is discoverable while its Route forwards to an
   expect(plane.discovery.find(api)).toBeUndefined();
 });
 
-test("a rollout waits for an agent that is too old to apply the traffic split", async () => {
+test("a rollout waits for an agent that cannot apply the traffic split", async () => {
   const { plane } = withOrders("v1", "v2");
   const agent = new TestAgent(plane, "old");
   agent.watch();
@@ -131,48 +129,7 @@ test("a rollout waits for an agent that is too old to apply the traffic split", 
   ]);
 });
 
-test("a Route is rejected while a replica does not support the Route kind", async () => {
-  const pair = new ReplicaPair();
-  const plane = aControlPlane(pair.clock, {
-    cluster: pair.join("one"),
-    replicaId: "one",
-    settleAfterMs: 3_000,
-  });
-  sendOtherReleaseHeartbeats(pair, "old", {
-    capabilities: ["format-guard", "stray-guard", "resources"],
-  });
-  await pair.pass(5_000);
-  await expect(apply(plane, {})).rejects.toThrow(/\(routes\) waits .*: old$/);
-});
-
-test("a Route with newer fields is rejected while a replica does not support them, but other Routes are accepted", async () => {
-  const pair = new ReplicaPair();
-  const plane = aControlPlane(pair.clock, {
-    cluster: pair.join("one"),
-    replicaId: "one",
-    settleAfterMs: 3_000,
-  });
-  sendOtherReleaseHeartbeats(pair, "old", {
-    capabilities: ["format-guard", "stray-guard", "resources", "routes"],
-  });
-  await pair.pass(5_000);
-  await expect(
-    apply(plane, { rules: [{ backends: [{ service: "carts" }] }] }),
-  ).resolves.toHaveLength(1);
-  for (const spec of [{ managedBy: "a" }, { rules: [{ backends: [{ port: "web" }] }] }])
-    await expect(apply(plane, spec)).rejects.toThrow(/\(route-backends\) waits .*: old$/);
-  await expect(apply(plane, { backends: [{}, SPARE] })).rejects.toThrow(
-    /\(route-fallbacks\) waits .*: old$/,
-  );
-  const groups = { matches: [{ path: { regex: "/a(.*)" } }], rewrite: { path: "/$1" } };
-  for (const spec of [{ requestId: true }, { rules: [{ response: {} }] }, { rules: [groups] }])
-    await expect(apply(plane, spec)).rejects.toThrow(/\(route-filters\) waits .*: old$/);
-  await expect(apply(plane, { guards: [{ networks: { allow: [] } }] })).rejects.toThrow(
-    /\(route-guards\) waits .*: old$/,
-  );
-});
-
-test("agents too old to enforce a Route's access restrictions receive a rule that returns 503", async () => {
+test("agents receive a Route with access restrictions in one form", async () => {
   const { plane, warnings } = withOrders("v1");
   const spec = { rules: [{ name: "a", networks: { allow: [] } }] };
   expect(warnings(spec)).toEqual([expect.stringContaining("the guards of a do not hold")]);
@@ -180,10 +137,7 @@ test("agents too old to enforce a Route's access restrictions receive a rule tha
   const forms = plane.discovery
     .find(ORDERS)
     ?.resources?.map((one) => [one.kind, JSON.parse(one.spec)]);
-  expect(forms).toEqual([
-    ["Route", { rules: [{ name: "a", backends: [{ status: 503 }], whenEmpty: "fail" }] }],
-    ["FilteredRoute", spec],
-  ]);
+  expect(forms).toEqual([["Route", spec]]);
 });
 
 test("xDS clients receive a Route's guard as a rule that returns 503", async () => {
@@ -314,25 +268,6 @@ test.each([
 ])("the review of a guarded rule for %s warns about letter case: %s", (regex, isWarned) => {
   const rules = [{ matches: [{ path: { regex } }], networks: { allow: [] } }];
   expect(withOrders("v1").warnings({ rules }).join().includes("in lower case")).toBe(isWarned);
-});
-
-test("agents too old for fallbacks receive the Route without them, but with its guards", async () => {
-  const { plane } = withOrders("v1");
-  const guards = [{ networks: { allow: [] } }];
-  const spec = {
-    guards,
-    backends: [{ service: "orders" }, SPARE],
-    rules: [{ backends: [{ ...v("v1"), fallback: false }, SPARE] }],
-  };
-  await apply(plane, spec);
-  const forms = plane.discovery.find(ORDERS)?.resources ?? [];
-  expect(forms.filter((one) => /spare|fallback/.test(one.spec)).map(({ kind }) => kind)).toEqual([
-    "FallbackRoute",
-  ]);
-  expect(forms.slice(2).map((one) => JSON.parse(one.spec))).toEqual([
-    { guards, rules: [{ backends: [v("v1")] }] },
-    spec,
-  ]);
 });
 
 test.each([

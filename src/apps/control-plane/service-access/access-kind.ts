@@ -114,9 +114,8 @@ export const ACCESS: ResourceKind<StoredAccess> = {
   schema,
   isForAgents: true,
   capabilityOf: (json) => (hasGrpcRules(json) ? "access-grpc" : undefined),
-  agentCapabilityOf: () => "resources",
   deliveredAs(json) {
     const { data } = hasGrpcRules(json) ? schema.safeParse(JSON.parse(json)) : {};
-    return data && { [ACCESS_KIND]: JSON.stringify(deliveredForm(data)) };
+    return data && JSON.stringify(deliveredForm(data));
   },
 };

@@ -55,7 +55,6 @@ export const NAMESPACE_ACCESS: ResourceKind<NamespaceAccessSpec> = {
   schema,
   isForAgents: false,
   scope: "namespace",
-  capability: "namespace-access",
   // A spec that this release cannot read grants no exceptions, because an unknown field may restrict them.
   applyToService: ({ spec, revision }, service, resources) =>
     withNamespaceAccess(

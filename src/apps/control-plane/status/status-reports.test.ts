@@ -21,7 +21,6 @@ function aCluster() {
       clock,
       drops: new DropCounter({ ...quietLog, warn }, clock, REPLICA_DROPS),
       peers,
-      isReadByAll: () => true,
     });
     reports.start();
     replicas.push(reports);

@@ -110,20 +110,16 @@ export interface StatusReportsOptions {
     move: BackupMoveReport,
     former: BackupMoveReport | undefined,
   ) => void;
-  /** Whether all known replicas read status reports. */
-  readonly isReadByAll: () => boolean;
 }
 
 /** The latest status report of each agent at any replica. Reports bypass the registry, so they cause no endpoint updates. */
 export class StatusReports {
-  readonly isReadByAll: () => boolean;
   readonly #options: StatusReportsOptions;
   readonly #topic: BroadcastTopic<AgentReport>;
   readonly #entries = new Map<string, Entry>();
   #size = 0;
 
   constructor(options: StatusReportsOptions) {
-    this.isReadByAll = options.isReadByAll;
     this.#options = options;
     this.#topic = new BroadcastTopic<AgentReport>("status", sharedSchema, options);
   }

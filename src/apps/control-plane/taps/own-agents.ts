@@ -60,8 +60,7 @@ export async function pollOwnAgents(options: OwnAgentsOptions, query: TapQuery):
     }),
   ]);
   const unable = concerned.filter((watcher) => !watcher.can("tap"));
-  const why =
-    "cannot be tapped: it is the library, another proxy, or of an earlier release (try --agent)";
+  const why = "cannot be tapped: it is the library or another proxy";
   const batch = mergeTapBatches([
     ...batches,
     ...unable.map(({ hello: { agentId } }) =>

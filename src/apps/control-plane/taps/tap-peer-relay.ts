@@ -61,9 +61,7 @@ export class TapPeerRelay {
     return () => subscription.close();
   }
 
-  async #ask({ id, capabilities }: ClusterMember, query: TapQuery): Promise<TapBatch> {
-    if (!capabilities.includes("tap"))
-      return replicaGapBatch(id, "is of an earlier release, so its agents cannot be tapped");
+  async #ask({ id }: ClusterMember, query: TapQuery): Promise<TapBatch> {
     const { bus, subjects, codec } = this.#options;
     const timeoutMs = TAP_ANSWER_TIMEOUT_MS + BUS_MS + (query.counts ? TAP_COUNT_INTERVAL_MS : 0);
     try {

@@ -548,7 +548,7 @@ export interface BusStatus {
   lastProblemKind: BusProblem;
   /** The subjects to which the NATS server currently denies access. */
   denied: DeniedSubject[];
-  /** The version of the NATS server, such as `2.15.3`. It is empty before the first connection, and from replicas older than 0.3. */
+  /** The version of the NATS server, such as `2.15.3`. It is empty before the first connection. */
   serverVersion: string;
 }
 

@@ -414,7 +414,7 @@ export interface WatchHeartbeat {
   trafficReportSeconds?:
     | number
     | undefined;
-  /** The current value of `WatchWelcome.shares_status`, which changes during an upgrade of the replicas. */
+  /** The same as `WatchWelcome.shares_status`. */
   sharesStatus?: boolean | undefined;
 }
 
@@ -518,7 +518,7 @@ export interface WatchWelcome {
   replicas: ReplicaAddress[];
   /** The optional protocol features that the replica supports. */
   capabilities: string[];
-  /** True if all known replicas read `StatusReport`. The field is set only for agents with the capability `status`. */
+  /** Always true, because all replicas read `StatusReport`. The field is set only for agents with the capability `status`. */
   sharesStatus?: boolean | undefined;
 }
 

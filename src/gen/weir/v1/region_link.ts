@@ -63,7 +63,7 @@ export interface TrustOffer {
   knownDigest: string;
   /** The addresses of the sender's control plane or relay. Empty if the sender exports nothing. */
   addresses: string[];
-  /** Identifies the clusters at both ends of the link. Earlier releases omit it. */
+  /** Identifies the clusters at both ends of the link. An offer without it is ignored. */
   presence: LinkPresence | undefined;
 }
 

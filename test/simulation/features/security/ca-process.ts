@@ -6,10 +6,7 @@ import type {
   ReplicaFiles,
   SignedAuthority,
 } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
-import {
-  authorityStore,
-  missingCapabilityFinder,
-} from "../../../../src/apps/control-plane/identity/resource-authority-store.ts";
+import { authorityStore } from "../../../../src/apps/control-plane/identity/resource-authority-store.ts";
 import { UnjoinedReplicaGate } from "../../../../src/apps/control-plane/identity/unjoined.ts";
 import type { ControlPlane } from "../../../../src/apps/control-plane/start.ts";
 import { readJoinToken } from "../../../../src/identity/core/token-text.ts";
@@ -81,7 +78,7 @@ export class SimCaProcess {
     this.#plane = plane;
     this.unjoined?.follow(plane.resources.store, quietLog, end);
     this.ca?.whenRevoked(end);
-    this.ca?.start(authorityStore(plane.resources, missingCapabilityFinder(plane)), () => ({
+    this.ca?.start(authorityStore(plane.resources), () => ({
       ids: [],
       addresses: [],
     }));

@@ -86,7 +86,7 @@ function weightOf(definition: ServiceDefinition, statuses: readonly CheckStatus[
   return Math.min(MAX_WEIGHT, weights.warning * DEFAULT_WEIGHT);
 }
 
-/** Builds the instance metadata that agents, DNS and replicas of release 0.1 read. */
+/** Builds the instance metadata that agents and DNS read. */
 function metadataOf(
   definition: ServiceDefinition,
   place: RegistryLocation,

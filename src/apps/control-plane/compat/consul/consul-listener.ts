@@ -3,7 +3,7 @@ import type { RegistryHttpHandler } from "../http/registry-http.ts";
 import { ConsulAgent } from "./consul-agent.ts";
 import { consulApi } from "./consul-api.ts";
 import type { ConsulApiOptions } from "./consul-route.ts";
-import { migrateLegacyConsulFile, saveForRollback } from "./legacy-file.ts";
+import { migrateLegacyConsulFile } from "./legacy-file.ts";
 import { type ConsulPeers, TtlReportForwarder } from "./peer-reports.ts";
 import { type ConsulManagerOptions, ConsulServiceManager } from "./service-manager.ts";
 
@@ -37,10 +37,6 @@ export function openConsulListener(options: ConsulListenerOptions): ConsulListen
       cancelMigration?.();
       reports.stop();
       serviceManager.stop();
-      if (memory === undefined) return;
-      await saveForRollback(memory, serviceManager).catch((err: unknown) =>
-        log.warn({ err }, "the file for a rollback was not written"),
-      );
     },
   };
 }

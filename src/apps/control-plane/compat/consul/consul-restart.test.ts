@@ -100,20 +100,3 @@ test("a check keeps its initial status after fewer failures than `FailuresBefore
     "service:web": { Status: "passing", Output: "connected" },
   });
 });
-
-test("a replica exports its Consul services for release 0.1 at shutdown, and imports them at startup", async () => {
-  const first = aRun();
-  await first.consul.put(REGISTER, { ID: "a", Name: "web", Port: 80, Check: { TTL: "20s" } });
-  await first.consul.put("/v1/agent/check/pass/service:a?note=fine");
-  await first.consul.listener.stop();
-  journal = [];
-  const next = aRun();
-  await next.pass(7);
-  expect(await next.agent("checks")).toMatchObject({
-    "service:a": { Status: "passing", Output: "fine" },
-  });
-  expect(new TextDecoder().decode(file)).toBe("[]");
-  const last = aRun();
-  await last.pass(21);
-  expect(await last.agent("checks")).toMatchObject({ "service:a": { Status: "critical" } });
-});

@@ -1,17 +1,13 @@
 import {
   consulIdToInstanceId,
   consulNameToServiceKeys,
-  consulNameToServiceName,
 } from "../../../../shared/core/consul-names.ts";
 import type { RegistrationId } from "../../../../shared/core/names.ts";
 import type { PersistedDocument } from "../../saved-body.ts";
 import type { ConsulRegistration } from "./registration.ts";
 import type { ConsulManagerOptions, ConsulServiceManager } from "./service-manager.ts";
 
-/**
- * Release 0.1 stored Consul services in each replica's state file `consul`. The file is read at startup and written at
- * shutdown, so that a replica can be rolled back to that release.
- */
+/** Release 0.1 stored Consul services in each replica's state file `consul`. Releases up to 0.4.0 wrote it at shutdown. */
 
 /** How long to wait for peers to report that a saved service, missing from the registry, was removed or moved. */
 const PEERS_MS = 5_000;
@@ -69,36 +65,4 @@ export function migrateLegacyConsulFile(
         log.error({ err }, "the file of the Consul API was not migrated, and stays"),
       );
   });
-}
-
-/**
- * Writes this replica's services to the legacy file. Release 0.1 derives registry keys from the Consul name and ID. If
- * the derived keys would differ from the current keys, the current keys are saved as the name and ID.
- */
-export async function saveForRollback(
-  file: PersistedDocument,
-  serviceManager: ConsulServiceManager,
-): Promise<void> {
-  const all = Array.from(
-    serviceManager.kept,
-    ([{ service, id, instance }, { registration }]): SavedService => {
-      const { definition, caller, results, maintenance = "" } = registration;
-      const placed = {
-        ...definition,
-        name:
-          consulNameToServiceName(definition.name) === service.name
-            ? definition.name
-            : service.name,
-        id: consulIdToInstanceId(definition.id) === id ? definition.id : id,
-      };
-      return {
-        definition: placed,
-        caller,
-        results,
-        registrationId: instance.registrationId,
-        drainReason: maintenance,
-      };
-    },
-  );
-  if (all.length > 0) await file.save(new TextEncoder().encode(JSON.stringify(all)));
 }

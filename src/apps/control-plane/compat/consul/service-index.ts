@@ -22,8 +22,7 @@ export class ConsulServiceIndex {
   update(record: InstanceRecord): void {
     const { native } = record.instance;
     const former = this.#natives.get(record);
-    // A replica of release 0.1 drops `native` when it adopts an instance, so the old index entry is kept.
-    if (native === former || (native === undefined && record.isSuspect)) return;
+    if (native === former) return;
     this.remove(record);
     if (native?.startsWith(CONSUL_NATIVE_PREFIX) !== true) return;
     this.#natives.set(record, native);

@@ -71,10 +71,7 @@ export class ClusterCa {
   readonly trustWaits: TrustLongPolls;
   readonly accounts: KubernetesAccounts | undefined;
   readonly staleStateGate: StaleStateGate;
-  readonly valueSigner = createValueSigner(
-    () => this.shared.current,
-    () => this.#guards?.hasEarlierReplica() ?? false,
-  );
+  readonly valueSigner = createValueSigner(() => this.shared.current);
   readonly #options: ClusterCaOptions;
   readonly #clock: Clock;
   readonly #log: Log;

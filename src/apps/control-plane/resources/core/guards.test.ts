@@ -20,20 +20,24 @@ const COUNTED = [later, earlier];
 const OF_AN_EARLIER_RELEASE = [at(2, "a", "A")];
 
 test.each([
-  ["the next change", at(5, "c#3", "C"), true, COUNTED, false, true],
-  ["a former value", at(5, "a#1", "A"), true, COUNTED, false, false],
-  ["a former value beside an earlier replica", at(5, "a#1", "A"), true, COUNTED, true, false],
-  ["a former value in its own place", at(2, "a#1", "A"), true, COUNTED.slice(0, 1), false, true],
-  ["a value from before the upgrade", at(5, "z", "Z"), true, COUNTED, false, false],
-  ["the change of an earlier replica", at(5, "z", "Z"), true, COUNTED, true, true],
-  ["one that was taken then", at(5, "z", "Z"), true, [at(5, "z", "Z"), ...COUNTED], false, true],
-  ["the history of an earlier release", at(3, "b", "B"), true, OF_AN_EARLIER_RELEASE, false, true],
-  ["an unsigned deletion", at(3, "nats-3", undefined), false, OF_AN_EARLIER_RELEASE, false, false],
-  ["an unsigned deletion of nothing", at(3, "nats-3", undefined), false, [], false, true],
+  ["the next change", at(5, "c#3", "C"), true, COUNTED, true],
+  ["a former value", at(5, "a#1", "A"), true, COUNTED, false],
+  ["a former value in its own place", at(2, "a#1", "A"), true, COUNTED.slice(0, 1), true],
+  ["a value from before the upgrade", at(5, "z", "Z"), true, COUNTED, false],
+  [
+    "an uncounted value that is already known",
+    at(5, "z", "Z"),
+    true,
+    [at(5, "z", "Z"), ...COUNTED],
+    true,
+  ],
+  ["the history of an earlier release", at(3, "b", "B"), true, OF_AN_EARLIER_RELEASE, true],
+  ["an unsigned deletion", at(3, "nats-3", undefined), false, OF_AN_EARLIER_RELEASE, false],
+  ["an unsigned deletion of nothing", at(3, "nats-3", undefined), false, [], true],
 ])(
   "isAuthenticRevision correctly judges a stored revision of a security resource: %s",
-  (_, revision, isSigned, known, hasEarlierReplica, isTaken) => {
-    expect(isAuthenticRevision({ revision, isSigned, known, hasEarlierReplica })).toBe(isTaken);
+  (_, revision, isSigned, known, isTaken) => {
+    expect(isAuthenticRevision({ revision, isSigned, known })).toBe(isTaken);
   },
 );
 

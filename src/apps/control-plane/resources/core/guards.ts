@@ -3,7 +3,7 @@ import type { NewRevision, Revision } from "./revision.ts";
 
 /**
  * Security resources ("guards"): their loss or rollback could admit an unauthorized caller. Each one's change count is
- * appended to `changeId`, because every release signs that field and earlier releases preserve it.
+ * appended to `changeId`, which is signed.
  */
 const GUARD_KINDS: readonly string[] = [
   "Access",
@@ -67,23 +67,15 @@ export interface IncomingRevision {
   readonly isSigned: boolean;
   /** The known revisions of the same resource in the same store. */
   readonly known: readonly Revision[];
-  /** A replica runs an earlier release, which does not count changes and applies every deletion. */
-  readonly hasEarlierReplica: boolean;
 }
 
 /** Whether a replica wrote this stored revision of a security resource, and the revision is not a replay. */
-export function isAuthenticRevision({
-  revision,
-  isSigned,
-  known,
-  hasEarlierReplica,
-}: IncomingRevision): boolean {
+export function isAuthenticRevision({ revision, isSigned, known }: IncomingRevision): boolean {
   if (known.some((one) => one.revision === revision.revision && one.spec === revision.spec))
     return true;
   const below = known.filter((one) => one.revision < revision.revision);
   const [count, former] = [changeCountOf(revision), maxChangeCount(below)];
   if (count > 0) return isSigned && count >= former;
-  if (hasEarlierReplica) return true;
   if (isSigned) return former === 0;
   return below.toSorted((a, b) => b.revision - a.revision)[0]?.spec === undefined;
 }

@@ -32,7 +32,6 @@ export interface Revision extends NewRevision {
 /** The revisions kept per resource, including the current one. Enough for months of manual changes. */
 export const MAX_REVISIONS = 20;
 
-/** The only kind that release 0.1 stores. */
 export const POLICY_KIND = "Policy";
 
 /** The etag includes the store's identity, because a new store counts from 1 again. */
@@ -52,7 +51,7 @@ function etagOf(storeIdentity: number, revision: number): string {
   return `${storeIdentity.toString(36)}-${revision}`;
 }
 
-/** Whether this is a Policy with only `balancing`, which replicas without the `resources` capability can read. */
+/** Whether this is a Policy with only `balancing`, which depends on no instance. */
 export function isBalancingOnlyPolicy({ key, spec }: Pick<NewRevision, "key" | "spec">): boolean {
   if (splitResourceKey(key).kind !== POLICY_KIND) return false;
   return spec === undefined || Object.keys(JSON.parse(spec) as object).join() === "balancing";

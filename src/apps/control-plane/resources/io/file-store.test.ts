@@ -11,7 +11,6 @@ import { scratchFolder } from "../../../../../test/support/harness/scratch-folde
 import { serviceKey } from "../../../../shared/core/names.ts";
 import { resourceKey } from "../../../../shared/core/resource.ts";
 import { storageFailedError } from "../../../../shared/files/storage-error.ts";
-import { KEEP_HISTORY_MS } from "../core/clearable.ts";
 import type { ResourceStore } from "../resource-store.ts";
 import { openFileStore, readResourceFile, shedHistoryIfFull } from "./file-store.ts";
 
@@ -105,21 +104,6 @@ test("a change that could not be written has no effect and notifies no listener"
 
 test("a file that is missing cannot be imported", () => {
   expect(() => readResourceFile(path)).toThrow(/does not exist/);
-});
-
-test("the resource file uses format 2 only while it contains resources other than balancing policies", async () => {
-  const clock = new FakeClock();
-  const store = openFileStore(path, clock);
-  const version = () => readFileSync(path, "utf8").split(" ")[1];
-  const greeting = { key: resourceKey("Greeting", key) };
-  await write(store, "1");
-  expect(version()).toBe("1");
-  await store.write(policyChange(key, "hello", greeting));
-  await store.write(policyChange(key, undefined, greeting));
-  expect(version()).toBe("2");
-  clock.advance(KEEP_HISTORY_MS);
-  await write(store, "2");
-  expect(version()).toBe("1");
 });
 
 test("a deletion is stored even when the disk has no room for the history", async () => {

@@ -2,11 +2,6 @@ import { dirname } from "node:path";
 import { ACCESS_KIND } from "../../../../identity/core/access-rules.ts";
 import { hasGrpcRules } from "../../../../identity/core/grpc-methods.ts";
 import { MESH_ACCESS_KIND } from "../../../../identity/core/mesh-access.ts";
-import { NAMESPACE_ACCESS_KIND } from "../../../../identity/core/namespace-access.ts";
-import { hasGuardFields, hasGuards } from "../../../../routing/core/guarded-route.ts";
-import { hasBufferFields } from "../../../../routing/core/route-buffers.ts";
-import { hasFallbackFields } from "../../../../routing/core/route-fallbacks.ts";
-import { ROUTE_KIND } from "../../../../routing/core/route-spec.ts";
 import { errorMessage, MeshError } from "../../../../shared/core/mesh-error.ts";
 import { CORRUPT_FILE_PHRASE } from "../../../../shared/core/problem-phrases.ts";
 import { splitResourceKey } from "../../../../shared/core/resource.ts";
@@ -23,7 +18,7 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
 import { isSecurityResource } from "../core/guards.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
-import { isBalancingOnlyPolicy, type Revision } from "../core/revision.ts";
+import type { Revision } from "../core/revision.ts";
 import type { LastGoodCopy, ResourceStore, SavedResources } from "../resource-store.ts";
 import { LocalStore } from "./local-store.ts";
 import { fileFromJson, serializeInChunks } from "./stored-json.ts";
@@ -136,19 +131,12 @@ export function encodeResourceFile(content: SavedResources): Promise<Buffer> {
   return checksummedBytes(formatFor(content), serializeInChunks(content));
 }
 
-/** Picks the file version. Release 0.1 can read version 1. Servers that would ignore an access restriction reject 3 to 8. */
+/** Release 0.4.0 reads version 7. It must reject a file with an access restriction that it would ignore. */
 function formatFor({ revisions }: SavedResources): FileFormat {
-  if (revisions.every(isBalancingOnlyPolicy)) return { ...POLICY_FILE, version: 1 };
-  if (currentSpecs(revisions, MESH_ACCESS_KIND).length > 0) return POLICY_FILE;
-  if (currentSpecs(revisions, ACCESS_KIND).some(hasGrpcRules)) return POLICY_FILE;
-  const specs = currentSpecs(revisions, ROUTE_KIND).map((spec) => JSON.parse(spec));
-  const guarded = specs.filter(hasGuards);
-  if (guarded.some(hasBufferFields)) return { ...POLICY_FILE, version: 7 };
-  if (guarded.some(hasFallbackFields)) return { ...POLICY_FILE, version: 6 };
-  if (currentSpecs(revisions, NAMESPACE_ACCESS_KIND).length > 0)
-    return { ...POLICY_FILE, version: 5 };
-  if (specs.some(hasGuardFields)) return { ...POLICY_FILE, version: 4 };
-  return { ...POLICY_FILE, version: guarded.length > 0 ? 3 : 2 };
+  const needsVersion8 =
+    currentSpecs(revisions, MESH_ACCESS_KIND).length > 0 ||
+    currentSpecs(revisions, ACCESS_KIND).some(hasGrpcRules);
+  return needsVersion8 ? POLICY_FILE : { ...POLICY_FILE, version: 7 };
 }
 
 function currentSpecs(revisions: readonly Revision[], kind: string): string[] {

@@ -4,12 +4,7 @@ import { LaterFormatError } from "../../../../shared/core/later-format.ts";
 import { isName } from "../../../../shared/core/names.ts";
 import { isKindName, keyOfName, splitResourceKey } from "../../../../shared/core/resource.ts";
 import { withoutChangeCount } from "../core/guards.ts";
-import {
-  assignRevision,
-  isBalancingOnlyPolicy,
-  type NewRevision,
-  POLICY_KIND,
-} from "../core/revision.ts";
+import { assignRevision, type NewRevision, POLICY_KIND } from "../core/revision.ts";
 import type { SavedResources, ValueSigner } from "../resource-store.ts";
 
 /** A revision in a store. Fields that only a later version knows are dropped. */
@@ -18,7 +13,7 @@ const stored = z
     kind: z.string().refine(isKindName).default(POLICY_KIND),
     namespace: z.string().refine(isName),
     service: z.string().refine(isName),
-    /** The policy for release 0.1, which ignores a revision without this field. `null` if no balancing is set. */
+    /** A Policy's `balancing`, as releases up to 0.4.0 wrote it. `null` if no balancing is set. */
     policy: z.object({ balancing: z.string().max(MAX_BALANCING_CHARACTERS) }).nullish(),
     /** Omitted when `policy` holds the whole spec; `null` for a deletion. */
     spec: z.record(z.string(), z.unknown()).nullish(),
@@ -101,19 +96,7 @@ function toStored(revision: NewRevision): z.input<typeof stored> {
   const { changedAtMs, changedBy, changeId, clearedInTerm } = revision;
   const { kind, namespace, name: service } = splitResourceKey(revision.key);
   const spec = JSON.parse(revision.spec ?? "null") as Record<string, unknown> | null;
-  const balancing = spec?.["balancing"];
-  return {
-    namespace,
-    service,
-    ...(kind === POLICY_KIND
-      ? { policy: typeof balancing === "string" ? { balancing } : null }
-      : { kind }),
-    ...(!isBalancingOnlyPolicy(revision) && { spec }),
-    changedAtMs,
-    changedBy,
-    changeId,
-    clearedInTerm,
-  };
+  return { kind, namespace, service, spec, changedAtMs, changedBy, changeId, clearedInTerm };
 }
 
 function fromStored(one: z.output<typeof stored>): NewRevision {

@@ -272,7 +272,7 @@ export interface Heartbeat {
    * lists the required capability.
    */
   capabilities: string[];
-  /** The sender's client counts, which replicas use to rebalance clients. Release 0.1 does not set this field. */
+  /** The sender's client counts, which replicas use to rebalance clients. */
   streams:
     | StreamCounts
     | undefined;

@@ -10,10 +10,7 @@ import type { UnlockedAuthority } from "../state/sealed-secrets.ts";
  * Signs stored resources, so that in strict mode a NATS client cannot forge a resource, or delete or roll back access
  * rules.
  */
-export function createValueSigner(
-  current: () => UnlockedAuthority,
-  hasEarlierReplica: () => boolean,
-): ValueSigner {
+export function createValueSigner(current: () => UnlockedAuthority): ValueSigner {
   const sign = ({ key, spec, changedBy, changeId }: NewRevision): string =>
     createHmac("sha256", current().secrets.storeKey)
       .update(JSON.stringify([key, spec, changedBy, changeId]))
@@ -29,7 +26,7 @@ export function createValueSigner(
     guarding() {
       const { mode, guards } = current().authority;
       if (mode !== "strict") return undefined;
-      return { leastCount: guards?.count ?? 0, hasEarlierReplica: hasEarlierReplica() };
+      return { leastCount: guards?.count ?? 0 };
     },
   };
 }
