@@ -1,30 +1,47 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { ComposeDeploys } from "./compose-deploys.ts";
 
-const aMember = (service: string) => ({
-  container: { project: "shop", composeService: service, state: "running" },
-  membership: { service },
-  isRegistered: true,
-  awaitsStopSignal: true,
-});
+function aContainer(service: string, state: string) {
+  return {
+    membership: { service },
+    container: { project: "shop", composeService: service, state, dependsOn: [] },
+    isRegistered: state === "running",
+    isStopping: service === "proxy",
+    awaitsStopSignal: true,
+    openRequests: () => [],
+  };
+}
 
-test.for([
-  ["web", false],
-  ["another service", true],
-] as const)(
-  "with a replacement for %s outside the mesh, a stopping web waits for its caller: %s",
-  async ([replaced, waits]) => {
-    const [clock, nginx, web] = [new FakeClock(), aMember("nginx"), aMember("web")];
-    const proxies = { all: [], calledBy: () => [], callGraph: () => new Map([["nginx", ["web"]]]) };
-    const replacement = { project: "shop", composeService: replaced, state: "created" };
+test.each([
+  ["running", "front", true],
+  ["created", "front", false],
+  ["running", "proxy", false],
+])(
+  "with a dependency that is %s, and %s leaving the mesh, a stopping proxy waits for its callers: %s",
+  async (state, leaving, waits) => {
+    const calls = new Map([
+      ["front", ["proxy"]],
+      ["proxy", ["db"]],
+    ]);
+    const proxies = {
+      all: [],
+      callGraph: () => calls,
+      calledBy: (service: string) => (calls.get(service) ?? []).map((key) => ({ key })),
+    };
+    const proxy = aContainer("proxy", "running");
+    const all = [aContainer("front", "running"), proxy, aContainer("db", state)];
+    const clock = new FakeClock();
     const deploys = new ComposeDeploys(
-      { clock, proxies, config: () => ({ drainDeadline: 30_000 }) } as never,
-      new Map(Object.entries({ nginx, web })) as never,
-      new Map([["plain", { container: replacement }]]) as never,
+      { clock, proxies, config: () => ({ drainDeadline: 10_000 }) } as never,
+      new Map(all.map((one) => [one.membership.service, one])) as never,
+      new Map([["plain", aContainer(leaving, "created")]]) as never,
     );
-    const stopped = deploys.waitForCallers(web as never, 10_000).then(() => false);
-    expect(await Promise.race([stopped, nextTurn(true)])).toBe(waits);
+    let isOver = false;
+    void deploys.waitForCallers(proxy as never, 5_000).then(() => {
+      isOver = true;
+    });
+    await new Promise(setImmediate);
+    expect(!isOver).toBe(waits);
   },
 );
