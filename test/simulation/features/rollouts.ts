@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import {
   DEFAULT_SETTINGS,
   type RolloutSpec,
@@ -47,6 +48,7 @@ export const ROLLOUTS_FEATURE: SimFeature<"start_rollout" | "change_rollout"> = 
       if (!key.endsWith(".Rollout")) return;
       const former = stored;
       const change: Change = JSON.parse(value);
+      if (former !== undefined && isAcceptance(former.spec, change)) return;
       // The old version may have left since the last second's look.
       laws.look();
       stored = checkTransition(world, former, change, laws);
@@ -121,6 +123,18 @@ interface Change {
 
 function isUndo({ spec, changedBy }: Change): boolean {
   return changedBy === OPERATOR_PRINCIPAL.name && spec.reason?.startsWith("undone") === true;
+}
+
+/** An operator's promotion of a release that has succeeded accepts its later instances, and may only renew the verdict. */
+function isAcceptance(former: RolloutSpec, { spec, changedBy }: Change): boolean {
+  const { reason, changedAtMs } = spec;
+  return (
+    changedBy === OPERATOR_PRINCIPAL.name &&
+    ["promoted", "adopted"].includes(former.state) &&
+    reason?.startsWith("promoted by") === true &&
+    changedAtMs !== former.changedAtMs &&
+    isDeepStrictEqual(spec, { ...former, reason, changedAtMs })
+  );
 }
 
 /** Checks the transition from the previous stored rollout state, and returns the new state. */
