@@ -11,3 +11,12 @@ test.each([
   for (const key of keys) map.set(key, 0);
   expect([...map.keys()].join("")).toBe(expected);
 });
+
+test("getOrInsert and getOrInsertComputed observe the limit", () => {
+  const map = new BoundedMap<string, number>(1);
+  expect([map.getOrInsert("a", 1), map.getOrInsert("a", 2)]).toEqual([1, 1]);
+  map.getOrInsert("b", 3);
+  expect([...map]).toEqual([["b", 3]]);
+  map.getOrInsertComputed("c", () => 4);
+  expect([...map]).toEqual([["c", 4]]);
+});

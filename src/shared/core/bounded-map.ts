@@ -14,4 +14,14 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
     if (this.size > this.#limit) this.delete(this.keys().next().value as Key);
     return this;
   }
+
+  /** The inherited methods would insert without calling `set`. */
+  override getOrInsert(key: Key, value: Value): Value {
+    return this.getOrInsertComputed(key, () => value);
+  }
+
+  override getOrInsertComputed(key: Key, compute: (key: Key) => Value): Value {
+    if (!this.has(key)) this.set(key, compute(key));
+    return this.get(key) as Value;
+  }
 }

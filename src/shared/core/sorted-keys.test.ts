@@ -22,3 +22,11 @@ test("IdMap and SortedMap list the entries after a given key in sorted order", (
     expect([...byKey.after(from)]).toEqual(expected);
   }
 });
+
+test("SortedMap lists the entries that getOrInsert and getOrInsertComputed add", () => {
+  const map = new SortedMap<string, number>().set("b", 2);
+  expect([...map.after("")]).toEqual([2]);
+  map.getOrInsert("c", 3);
+  map.getOrInsertComputed("a", () => 1);
+  expect([...map.after("")]).toEqual([1, 2, 3]);
+});

@@ -45,6 +45,16 @@ export class SortedMap<Key extends string, Value> extends Map<Key, Value> {
     return super.set(key, value);
   }
 
+  /** The inherited methods would insert without calling `set`. */
+  override getOrInsert(key: Key, value: Value): Value {
+    return this.getOrInsertComputed(key, () => value);
+  }
+
+  override getOrInsertComputed(key: Key, compute: (key: Key) => Value): Value {
+    if (!this.has(key)) this.set(key, compute(key));
+    return this.get(key) as Value;
+  }
+
   override delete(key: Key): boolean {
     if (this.has(key)) this.#order.deleted(key);
     return super.delete(key);
