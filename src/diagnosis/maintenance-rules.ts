@@ -24,10 +24,10 @@ export function isInMaintenance(
   { instance, isDraining }: InstanceFacts,
 ): boolean {
   if (!isDraining) return false;
-  const names =
-    namesInMaintenance.get(facts) ??
-    new Set(facts.maintenance?.flatMap(({ instances }) => instances));
-  namesInMaintenance.set(facts, names);
+  const names = namesInMaintenance.getOrInsertComputed(
+    facts,
+    () => new Set(facts.maintenance?.flatMap(({ instances }) => instances)),
+  );
   return names.has(`${namespace}/${name}/${instance.id}`);
 }
 

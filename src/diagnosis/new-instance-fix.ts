@@ -6,15 +6,16 @@ import { cliServiceName } from "./service-name.ts";
 const strictServices = new WeakMap<MeshFacts, ReadonlyMap<string, boolean>>();
 
 function isStrict(facts: MeshFacts, name: string): boolean {
-  const modes =
-    strictServices.get(facts) ??
-    new Map(
-      facts.callers?.map((one) => [
-        cliServiceName({ namespace: one.namespace, name: one.service }),
-        one.isStrict,
-      ]),
-    );
-  strictServices.set(facts, modes);
+  const modes = strictServices.getOrInsertComputed(
+    facts,
+    () =>
+      new Map(
+        facts.callers?.map((one) => [
+          cliServiceName({ namespace: one.namespace, name: one.service }),
+          one.isStrict,
+        ]),
+      ),
+  );
   return modes.get(name) ?? facts.meshMode === "strict";
 }
 

@@ -290,11 +290,10 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers, Repli
   }
 
   #serviceOf(key: ServiceKey): PublishedService {
-    const known = this.#services.get(key);
-    if (known !== undefined) return known;
-    const service = new PublishedService(key, this.version, this.#overrides.get(key));
-    this.#services.set(key, service);
-    return service;
+    return this.#services.getOrInsertComputed(
+      key,
+      () => new PublishedService(key, this.version, this.#overrides.get(key)),
+    );
   }
 
   /** @returns whether any client follows a changed service */

@@ -70,8 +70,8 @@ export class ServiceLongPolls implements Follower {
 
   #change(key: ServiceKey, signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
-      const waits = this.#waits.get(key) ?? new Set();
-      this.#waits.set(key, waits.add(resolve));
+      const waits = this.#waits.getOrInsertComputed(key, () => new Set());
+      waits.add(resolve);
       const giveUp = (): void => {
         waits.delete(resolve);
         if (waits.size === 0 && this.#waits.get(key) === waits) this.#waits.delete(key);

@@ -21,20 +21,16 @@ export class ForwardingRoutes {
       const rules = view.resources && compiledRulesOf(view).rules;
       if (rules === undefined) continue;
       for (const other of rules.others) {
-        const routes = this.#byDestination.get(other) ?? [];
-        routes.push(rules);
-        this.#byDestination.set(other, routes);
+        this.#byDestination.getOrInsert(other, []).push(rules);
       }
     }
   }
 
   /** Returns the uses of an endpoint as a last resort, in groups with the same subset. */
   usesOf(view: ServiceView, endpoint: Endpoint): readonly (readonly LastResortUse[])[] {
-    const groups =
-      this.#usesOfEndpoint.get(endpoint) ??
-      this.#usesIn(view).filter(([first]) => isInSubset(endpoint.metadata, first?.subset));
-    this.#usesOfEndpoint.set(endpoint, groups);
-    return groups;
+    return this.#usesOfEndpoint.getOrInsertComputed(endpoint, () =>
+      this.#usesIn(view).filter(([first]) => isInSubset(endpoint.metadata, first?.subset)),
+    );
   }
 
   #usesIn(view: ServiceView): readonly (readonly LastResortUse[])[] {

@@ -85,8 +85,8 @@ export class ServedLists implements DrainCondition, Follower {
     if (view !== undefined && isKnown) this.#readWithIdentity.add(view);
     const presence = this.#presenceAt(view, target, place);
     presence.openCount++;
-    const open = this.#open.get(target) ?? new Map<ReaderKind, number>();
-    this.#open.set(target, open.set(kind, (open.get(kind) ?? 0) + 1));
+    const open = this.#open.getOrInsertComputed(target, () => new Map<ReaderKind, number>());
+    open.set(kind, (open.get(kind) ?? 0) + 1);
     return () => {
       presence.openCount--;
       const untilMs = this.#options.clock.nowMs() + this.#cacheMsOf(kind);
@@ -105,9 +105,7 @@ export class ServedLists implements DrainCondition, Follower {
       new Map<ReaderPlace, Presence>();
     if (view) this.#places.set(view, places);
     else if (!target.includes("/")) this.#placesOfNamespace.set(target, places);
-    const presence = places.get(place) ?? { openCount: 0, cachedUntilMs: 0 };
-    places.set(place, presence);
-    return presence;
+    return places.getOrInsertComputed(place, () => ({ openCount: 0, cachedUntilMs: 0 }));
   }
 
   placesOf(view: ServiceView): ReaderPlace[] {
@@ -231,8 +229,7 @@ export class ServedLists implements DrainCondition, Follower {
       new Map<ReaderKind, ListHistory>();
     if (view) this.#ofService.set(view, histories);
     else this.#ofNamespace.set(target, histories);
-    const history = histories.get(kind) ?? new ListHistory();
-    histories.set(kind, history);
+    const history = histories.getOrInsertComputed(kind, () => new ListHistory());
     history.add(version, clock.nowMs(), this.#cacheMsOf(kind));
   }
 

@@ -99,8 +99,10 @@ function printer(
   const views = new WeakMap<CachedService, WatchView>();
   return (service, update) => {
     if (namespace !== undefined && update.namespace !== namespace) return;
-    const view = views.get(service) ?? new WatchView(options.label ?? NO_METADATA);
-    views.set(service, view);
+    const view = views.getOrInsertComputed(
+      service,
+      () => new WatchView(options.label ?? NO_METADATA),
+    );
     for (const event of view.apply(service.set.endpoints(), update)) print(context, options, event);
     if (update.kind === "absent" && !update.exists && options.all !== true) {
       context.terminal.say(

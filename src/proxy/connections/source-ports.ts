@@ -24,7 +24,7 @@ export class SourcePorts {
       const { localPort } = socket;
       if (localPort === undefined) return;
       socket.once("close", () => {
-        this.#free.set(address, (this.#free.get(address) ?? new Set<number>()).add(localPort));
+        this.#free.getOrInsertComputed(address, () => new Set<number>()).add(localPort);
       });
     });
   }

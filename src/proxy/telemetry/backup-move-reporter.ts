@@ -58,11 +58,9 @@ export class BackupMoveReporter {
   }
 
   #wallMsOf(move: { readonly atMs: number }): number {
-    const wallMs =
-      this.#wallTimes.get(move) ??
-      Math.round(this.#clock.wallMs() - this.#clock.nowMs() + move.atMs);
-    this.#wallTimes.set(move, wallMs);
-    return wallMs;
+    return this.#wallTimes.getOrInsertComputed(move, () =>
+      Math.round(this.#clock.wallMs() - this.#clock.nowMs() + move.atMs),
+    );
   }
 
   #logNewMoves(moves: BackupMoves, report: BackupMoveReport): void {

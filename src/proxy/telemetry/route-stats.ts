@@ -54,7 +54,7 @@ export class RouteStats {
     const known = this.#byRule.get(rule)?.get(backend);
     if (known !== undefined) return known;
     const counts = new RouteCounts(rule, backend);
-    this.#byRule.set(rule, (this.#byRule.get(rule) ?? new Map()).set(backend, counts));
+    this.#byRule.getOrInsertComputed(rule, () => new Map()).set(backend, counts);
     return counts;
   }
 

@@ -69,8 +69,7 @@ export class TrafficReporter {
   }
 
   #endpoint(load: EndpointLoad, stats: AttemptStats): EndpointTraffic | undefined {
-    const reported = this.#endpoints.get(stats) ?? new AttemptCounter();
-    this.#endpoints.set(stats, reported);
+    const reported = this.#endpoints.getOrInsertComputed(stats, () => new AttemptCounter());
     const isSilent = stats.ended === reported.ended;
     if (isSilent && load.inFlight === 0 && load.ejection === undefined) return undefined;
     const counts = stats.since(reported);

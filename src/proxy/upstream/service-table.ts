@@ -207,8 +207,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
    * update is acknowledged. @returns a function that removes the listener.
    */
   follow({ key }: ServiceEntry, listener: () => void): () => void {
-    const followers = this.#followers.get(key) ?? new Set();
-    this.#followers.set(key, followers);
+    const followers = this.#followers.getOrInsertComputed(key, () => new Set());
     followers.add(listener);
     return () => {
       if (followers.delete(listener) && followers.size === 0) this.#followers.delete(key);
@@ -432,8 +431,9 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
       isForbiddenReported: false,
     };
     this.#entries.set(key, entry);
-    const named = this.#byName.get(namespace) ?? new Map<string, ServiceEntry>();
-    this.#byName.set(namespace, named.set(service, entry));
+    this.#byName
+      .getOrInsertComputed(namespace, () => new Map<string, ServiceEntry>())
+      .set(service, entry);
     this.#secure(entry);
     return entry;
   }

@@ -36,9 +36,7 @@ export function findReplacedAtAddress(
   const silent = new Map<string, InstanceRecord[]>();
   for (const record of [...due, unowned.group].flatMap((group) => group.members())) {
     const address = addressOf(record);
-    const others = silent.get(address);
-    if (others === undefined) silent.set(address, [record]);
-    else others.push(record);
+    silent.getOrInsert(address, []).push(record);
   }
   if (silent.size === 0) return new Set();
   const hlcOf = (atMs: number) => hlcAt(wallMs - (nowMs - atMs));

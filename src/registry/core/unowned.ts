@@ -33,8 +33,7 @@ export class UnownedRecords {
   beginRound(nowMs: number): void {
     for (const times of [this.heardAtMs, this.missedAtMs, this.#unanswered])
       for (const record of times.keys()) if (!this.has(record)) times.delete(record);
-    for (const record of this.group.members())
-      if (!this.missedAtMs.has(record)) this.missedAtMs.set(record, nowMs);
+    for (const record of this.group.members()) this.missedAtMs.getOrInsert(record, nowMs);
   }
 
   /** Records that a probe found the port closed, so the registration may expire if self-preservation allows. */

@@ -78,8 +78,9 @@ export async function startAdminPort(
       refusalOfMethod(request, changes, hosts) ??
       fileFor(request, files);
     if (early !== undefined) return early;
-    const peer = peers.get(request.socket) ?? identifyPeer(request.socket, security);
-    peers.set(request.socket, peer);
+    const peer = peers.getOrInsertComputed(request.socket, () =>
+      identifyPeer(request.socket, security),
+    );
     const token = bearerToken(request.headers.authorization);
     const identity = authenticator.authenticate(peer, token);
     // Respond with 401 instead of the permission check's 403, so that the dashboard prompts for a token.

@@ -158,8 +158,7 @@ export class Authenticator {
     for (const grant of this.#grants) {
       const { token, name } = grant.identity;
       if (token === undefined) continue;
-      if (!names.has(token)) names.set(token, this.#tokens?.nameOf(token));
-      if (names.get(token) === name) continue;
+      if (names.getOrInsertComputed(token, () => this.#tokens?.nameOf(token)) === name) continue;
       grant.isRevoked = true;
       revoked.push(grant);
     }

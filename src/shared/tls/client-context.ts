@@ -30,9 +30,7 @@ export function clientSecureContext(of: Partial<ClientCertificate> = {}): Secure
 }
 
 function contextFor(source: object, of: Partial<ClientCertificate>): SecureContext {
-  const context = bySource.get(source) ?? buildContext(of);
-  bySource.set(source, context);
-  return context;
+  return bySource.getOrInsertComputed(source, () => buildContext(of));
 }
 
 /** As in Go and Java, a given CA is trusted even if it is an intermediate. */

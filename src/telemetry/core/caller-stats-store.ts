@@ -34,8 +34,7 @@ export class CallerStatsStore {
     const { namespace, service, callers } = traffic;
     if (callers.length === 0) return;
     const key = serviceKey(namespace, service);
-    const entry = this.#services.get(key) ?? newEntry(this.#dropsOf?.(key));
-    this.#services.set(key, entry);
+    const entry = this.#services.getOrInsertComputed(key, () => newEntry(this.#dropsOf?.(key)));
     for (const caller of callers) recordCaller(entry, caller, nowMs);
   }
 

@@ -191,8 +191,10 @@ export class ServiceTrafficStats {
     if (row.endpoint !== ALL_INSTANCES)
       this.#endpoints.use(row.endpoint, this.#newPart, nowMs)?.addRequests(row, nowMs);
     if (operation === "") return;
-    const recent = this.#operations.get(operation) ?? new RecentTrafficStats(this.#sinceMs);
-    this.#operations.set(operation, recent);
+    const recent = this.#operations.getOrInsertComputed(
+      operation,
+      () => new RecentTrafficStats(this.#sinceMs),
+    );
     recent.addRequests(row, nowMs);
   }
 }

@@ -39,8 +39,10 @@ export class TrafficStore {
       return;
     }
     const key = serviceKey(traffic.namespace, traffic.service);
-    const stats = this.#services.get(key) ?? new ServiceTrafficStats(nowMs, this.#dropsOf?.(key));
-    this.#services.set(key, stats);
+    const stats = this.#services.getOrInsertComputed(
+      key,
+      () => new ServiceTrafficStats(nowMs, this.#dropsOf?.(key)),
+    );
     stats.record(traffic, exported, nowMs);
     for (const observe of this.observers) observe(traffic, nowMs);
   }

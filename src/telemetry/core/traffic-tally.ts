@@ -35,11 +35,10 @@ export class TrafficTally {
       ? "served"
       : `${traffic.isUnknown ? "unknown" : "from"} ${traffic.source}`;
     const key = `${traffic.seconds} ${side} ${traffic.namespace}/${traffic.service}`;
-    let sum = this.#services.get(key);
-    if (sum === undefined) {
-      sum = new ServiceSum(traffic, this.#dropsOf?.(`${traffic.namespace}/${traffic.service}`));
-      this.#services.set(key, sum);
-    }
+    const sum = this.#services.getOrInsertComputed(
+      key,
+      () => new ServiceSum(traffic, this.#dropsOf?.(`${traffic.namespace}/${traffic.service}`)),
+    );
     sum.add(traffic, keepsInstances);
   }
 

@@ -33,8 +33,10 @@ export class TrafficTotals {
     addLatencies(this.successes, row);
     if (row.outcome === "refused") addResult(this.refusals, row);
     if (operation === "") return;
-    const own = this.operations.get(operation) ?? { outcomes: emptyOutcomeCounts(), successMs: 0 };
-    this.operations.set(operation, own);
+    const own = this.operations.getOrInsertComputed(operation, () => ({
+      outcomes: emptyOutcomeCounts(),
+      successMs: 0,
+    }));
     own.outcomes[row.outcome] += row.count;
     own.successMs += row.latencySumMs;
   }

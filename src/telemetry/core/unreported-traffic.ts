@@ -68,8 +68,7 @@ export class UnreportedTrafficFinder {
       this.#served.push({ traffic, atMs: nowMs, isOwn });
       return;
     }
-    const byId = this.#sent.get(keyOf(traffic)) ?? new Map<string, Sent[]>();
-    this.#sent.set(keyOf(traffic), byId);
+    const byId = this.#sent.getOrInsertComputed(keyOf(traffic), () => new Map<string, Sent[]>());
     for (const { id, succeeded, failed, cancelled, inFlight, connections } of traffic.endpoints) {
       const [others, hasConnections] = [failed + cancelled, connections !== undefined];
       const sent = { succeeded, others, inFlight, atMs: nowMs, hasConnections };

@@ -29,8 +29,10 @@ type Metrics = readonly MetricFamily[];
 export function mergeMetrics(sources: readonly Metrics[], ended: Metrics = []): MetricFamily[] {
   const merged = new Map<string, { family: MetricFamily; byId: Map<string, MetricSeries> }>();
   const add = (family: MetricFamily, addsSeries: boolean): void => {
-    const entry = merged.get(family.name) ?? { family, byId: new Map<string, MetricSeries>() };
-    merged.set(family.name, entry);
+    const entry = merged.getOrInsertComputed(family.name, () => ({
+      family,
+      byId: new Map<string, MetricSeries>(),
+    }));
     for (const series of family.series) {
       const id = seriesId(series);
       const known = entry.byId.get(id);

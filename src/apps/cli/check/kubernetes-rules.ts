@@ -63,9 +63,12 @@ function agentless(pods: NonNullable<KubernetesFacts["podsWithoutAgent"]>): Rule
   const groups = new Map<string, { namespace: string; isLabelled: boolean; names: string[] }>();
   for (const { key, isLabelled } of pods) {
     const [namespace = "", name = ""] = key.split("/");
-    const group = groups.get(`${namespace} ${isLabelled}`) ?? { namespace, isLabelled, names: [] };
+    const group = groups.getOrInsertComputed(`${namespace} ${isLabelled}`, () => ({
+      namespace,
+      isLabelled,
+      names: [],
+    }));
     group.names.push(name);
-    groups.set(`${namespace} ${isLabelled}`, group);
   }
   return [...groups.values()].map(({ namespace, isLabelled, names }) => {
     const sign = isLabelled ? "the label weir.mesh/agent" : "the annotation weir.mesh/service";

@@ -162,7 +162,7 @@ export function groupSettings(
     const members = patterns.flatMap((pattern) =>
       settings.filter(({ name }) => matches(pattern, name)),
     );
-    for (const member of members) if (!titles.has(member)) titles.set(member, title);
+    for (const member of members) titles.getOrInsert(member, title);
   }
   return Map.groupBy(titles.keys(), (member) => titles.get(member) ?? "");
 }

@@ -161,8 +161,7 @@ export class AlarmFactsCollector {
       this.#drainingSinceMs.delete(key);
       return false;
     }
-    const sinceMs = this.#drainingSinceMs.get(key) ?? nowMs;
-    this.#drainingSinceMs.set(key, sinceMs);
+    const sinceMs = this.#drainingSinceMs.getOrInsert(key, nowMs);
     return nowMs - sinceMs < DRAIN_MUTES_MS;
   }
 }

@@ -32,7 +32,7 @@ export class WatchAccessDecisions implements AuthorizedStream {
     this.#wasAllowed ??= new Map();
     if (this.#wasAllowed.size >= MAX_NAMES) this.#overflowedIn ??= rules;
     // Keep the first decision, because the stream may still be sending data under that decision.
-    else if (!this.#wasAllowed.has(key)) this.#wasAllowed.set(key, refusal === undefined);
+    else this.#wasAllowed.getOrInsert(key, refusal === undefined);
     return refusal;
   }
 

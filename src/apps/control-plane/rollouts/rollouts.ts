@@ -134,8 +134,7 @@ export class Rollouts {
   #observeLate(service: ServiceKey): LateInstances | undefined {
     const spec = this.followed.get(service)?.spec;
     if (spec === undefined) return void this.#late.delete(service);
-    const late = this.#late.get(service) ?? new LateInstances(spec);
-    this.#late.set(service, late);
+    const late = this.#late.getOrInsertComputed(service, () => new LateInstances(spec));
     const { canDenyExistence } = this.#options.discovery.knowledge;
     late.observe(spec, this.endpointsOf(service), this.clock.wallMs(), canDenyExistence);
     return late;

@@ -48,9 +48,10 @@ function routingReasons(rules: ServiceRules, endpoints: readonly Endpoint[]): Ma
   // Another service counts as down, so that no reason depends on a service that the reader may not see.
   const canServe = (backend: Backend): boolean => {
     if (backend.service !== rules.service) return false;
-    const isHealthy = healthy.get(backend.subset) ?? healthyEndpointCount(backend, endpoints) > 0;
-    healthy.set(backend.subset, isHealthy);
-    return isHealthy;
+    return healthy.getOrInsertComputed(
+      backend.subset,
+      () => healthyEndpointCount(backend, endpoints) > 0,
+    );
   };
   const isOwn = ({ service }: Backend): boolean => service === rules.service;
   const serving = [

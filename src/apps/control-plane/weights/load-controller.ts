@@ -80,8 +80,7 @@ export class LoadController {
   reported(traffic: ServiceTraffic): void {
     const key = serviceKey(traffic.namespace, traffic.service);
     if (!this.#options.isAuto(key)) return;
-    const costs = this.#costs.get(key) ?? new RequestCosts();
-    this.#costs.set(key, costs);
+    const costs = this.#costs.getOrInsertComputed(key, () => new RequestCosts());
     costs.add(traffic, this.#options.clock.nowMs());
   }
 

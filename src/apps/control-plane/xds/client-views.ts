@@ -11,9 +11,7 @@ export function clientViews(streams: Iterable<XdsStream>, nowMs: number): AgentV
   const clients = new Map<string, XdsStream[]>();
   for (const stream of streams) {
     const key = `${stream.client.node.id} ${stream.client.peer}`;
-    const others = clients.get(key);
-    if (others === undefined) clients.set(key, [stream]);
-    else others.push(stream);
+    clients.getOrInsert(key, []).push(stream);
   }
   return [...clients.values()].flatMap((those) => {
     const [first] = those;

@@ -54,8 +54,8 @@ export class LoadReports {
   /** @returns the handlers for one stream's reports and for its close */
   open(peer: string): { reported: Reporter["reported"]; closed: () => void } {
     const reporter = new Reporter();
-    const others = this.#reporters.get(peer) ?? new Set();
-    this.#reporters.set(peer, others.add(reporter));
+    const others = this.#reporters.getOrInsertComputed(peer, () => new Set());
+    others.add(reporter);
     return {
       reported: (loads, nowMs) => reporter.reported(loads, nowMs),
       closed: () => {

@@ -58,11 +58,9 @@ export class ResourceTopic<Subscription> implements XdsTopic<Subscription> {
 
   answer(form: XdsClientForm): EncodedXdsResponse {
     const key = `${form.kind} ${form.variant}`;
-    const known = this.#answers.get(key);
-    if (known !== undefined) return known;
-    const answer = this.#options.answering(this, this.update(form.kind, ""), form.variant);
-    this.#answers.set(key, answer);
-    return answer;
+    return this.#answers.getOrInsertComputed(key, () =>
+      this.#options.answering(this, this.update(form.kind, ""), form.variant),
+    );
   }
 
   changed(): boolean {

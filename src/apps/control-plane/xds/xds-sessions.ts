@@ -194,8 +194,7 @@ export class XdsSessions implements Follower {
     const clients = new Map<ServiceKey, XdsClientProfile[]>();
     for (const stream of this.#streams.keys()) {
       for (const [service, profile] of stream.profiles()) {
-        if (!clients.has(service)) clients.set(service, []);
-        clients.get(service)?.push(profile);
+        clients.getOrInsert(service, []).push(profile);
       }
     }
     return clients;

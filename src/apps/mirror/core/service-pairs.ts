@@ -39,8 +39,7 @@ export function pairServices(
     else if (taken !== path)
       left.set(path, `in Weir it would have the name of ${taken}; rename it`);
   }
-  for (const pair of ours.filter(isWanted))
-    if (!paths.has(pair.service)) paths.set(pair.service, pair.path);
+  for (const pair of ours.filter(isWanted)) paths.getOrInsert(pair.service, pair.path);
   const current = Array.from(paths, ([service, path]) => ({ service, path }));
   const former = recorded.filter((one) => isWanted(one) && paths.get(one.service) !== one.path);
   return { pairs: [...current, ...former], left };

@@ -65,8 +65,10 @@ export class MeshHealth {
   }
 
   findOrAdd(key: ServiceKey, nowMs: number): ServiceHealth {
-    const health = this.#services.get(key) ?? new ServiceHealth(this.#thresholds);
-    this.#services.set(key, health);
+    const health = this.#services.getOrInsertComputed(
+      key,
+      () => new ServiceHealth(this.#thresholds),
+    );
     health.usedAtMs = nowMs;
     return health;
   }

@@ -156,11 +156,10 @@ export class ServiceHealth {
   }
 
   #recordOf(symptom: TrafficSymptom): SymptomRecord {
-    const known = this.#records.get(symptom);
-    if (known !== undefined) return known;
-    const record = { evidence: new FailureEvidence(), causes: new MainCauseTracker() };
-    this.#records.set(symptom, record);
-    return record;
+    return this.#records.getOrInsertComputed(symptom, () => ({
+      evidence: new FailureEvidence(),
+      causes: new MainCauseTracker(),
+    }));
   }
 }
 

@@ -79,11 +79,10 @@ function handshakes(
 ): (socket: Socket) => void {
   const root: Choice = { with: new WeakMap() };
   const serverFor = (chosen: readonly ParsedCertificate[]): Server => {
-    const choice = chosen.reduce((before, one) => {
-      const next = before.with.get(one) ?? { with: new WeakMap() };
-      before.with.set(one, next);
-      return next;
-    }, root);
+    const choice = chosen.reduce(
+      (before, one) => before.with.getOrInsertComputed(one, () => ({ with: new WeakMap() })),
+      root,
+    );
     choice.server ??= newServer(chosen, accept);
     return choice.server;
   };

@@ -49,7 +49,7 @@ export function claimStateDirectory(
   const lock = (file: string): boolean => {
     try {
       makeFolder(stateDir);
-      if (!releases.has(file)) releases.set(file, lockFolder(stateDir, file));
+      releases.getOrInsertComputed(file, () => lockFolder(stateDir, file));
       return true;
     } catch (error) {
       // Fails only if another process holds the lock. For a read-only directory, later writes report the error.

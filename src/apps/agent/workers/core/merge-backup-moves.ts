@@ -4,6 +4,6 @@ import { type BackupMoveReport, compareMoves } from "../../../../shared/core/bac
 export function mergeBackupMoves(reports: readonly BackupMoveReport[]): BackupMoveReport[] {
   const byService = new Map<string, BackupMoveReport>();
   for (const report of reports.toSorted(compareMoves))
-    if (!byService.has(report.service)) byService.set(report.service, report);
+    byService.getOrInsert(report.service, report);
   return [...byService.values()];
 }

@@ -17,8 +17,7 @@ export async function withIdentity(
 ): Promise<ControlPlaneAccessSettings> {
   const folder = settings.member ? undefined : identityFolderOf(settings);
   if (folder === undefined) return settings;
-  const kept = loaded.get(folder) ?? loadFreshIdentity(folder, deps);
-  loaded.set(folder, kept);
+  const kept = loaded.getOrInsertComputed(folder, () => loadFreshIdentity(folder, deps));
   return { ...settings, identity: folder, member: await kept };
 }
 

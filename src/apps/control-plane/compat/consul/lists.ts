@@ -88,8 +88,7 @@ export class ServiceTagsResponse {
   readonly #all = new Map<string, Set<string>>();
 
   add(name: string, tags: readonly string[]): void {
-    const known = this.#all.get(name) ?? new Set();
-    this.#all.set(name, known);
+    const known = this.#all.getOrInsertComputed(name, () => new Set());
     for (const tag of tags) known.add(tag);
   }
 

@@ -272,9 +272,9 @@ export class ConsulServiceManager {
     const { caller, registration, isProvisional } = kept;
     const key = sessionKey(caller);
     const revoke = (): void => this.#judgeAgain(key);
-    const session =
-      this.#sessions.get(key) ?? registry.attach(caller, "consul", { ...SINK, revoke });
-    this.#sessions.set(key, session);
+    const session = this.#sessions.getOrInsertComputed(key, () =>
+      registry.attach(caller, "consul", { ...SINK, revoke }),
+    );
     const [result] = session.register([kept], () => ({
       ...toRegisterInput(registration, place, registry.replicaId),
       isProvisional,

@@ -31,12 +31,11 @@ export async function groupIntoApplications(
     if (!isForEureka(one) || !place.reaches(one.endpoint)) return;
     const entry = toEurekaInstance(one.view.service, one.endpoint);
     const { app: name, status } = entry;
-    const application = byName.get(name) ?? {
+    const application = byName.getOrInsertComputed(name, () => ({
       name,
       instances: new LargeTextBuilder(),
       counts: new Map(),
-    };
-    byName.set(name, application);
+    }));
     const { instances, counts } = application;
     instances.add(`${instances.isEmpty ? "" : format.separator}${format.instance(entry)}`);
     counts.set(status, (counts.get(status) ?? 0) + 1);

@@ -48,8 +48,7 @@ export function connectedCallers({
     if (known === undefined) continue;
     const caller = { ...known, id: hello.agentId };
     for (const service of subscriptions.keys()) {
-      if (!watchers.has(service)) watchers.set(service, []);
-      watchers.get(service)?.push(caller);
+      watchers.getOrInsert(service, []).push(caller);
     }
   }
   return (service) => {

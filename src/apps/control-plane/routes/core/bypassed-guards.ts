@@ -31,9 +31,7 @@ const cache = new WeakMap<ServiceRules, readonly string[]>();
  * request. If the overlap can be neither proved nor ruled out, the rule is reported without an example.
  */
 export function guardBypassWarnings(rules: ServiceRules): readonly string[] {
-  const lines = cache.get(rules) ?? describeAll(rules, () => true);
-  cache.set(rules, lines);
-  return lines;
+  return cache.getOrInsertComputed(rules, () => describeAll(rules, () => true));
 }
 
 /** Returns those of `guardBypassWarnings` for which a Route is refused. */

@@ -125,11 +125,9 @@ function hasPath({ pathKind, path: own, pattern }: AnyMatch, path: string): bool
 
 /** Returns a literal prefix of all paths that the match selects. A path is compared with a slash appended. */
 function startOf(match: AnyMatch): string {
-  const known = literalStarts.get(match);
-  if (known !== undefined) return known;
-  const start = match.pathKind === "regex" ? literalPrefix(match.path) : `${match.path}/`;
-  literalStarts.set(match, start);
-  return start;
+  return literalStarts.getOrInsertComputed(match, () =>
+    match.pathKind === "regex" ? literalPrefix(match.path) : `${match.path}/`,
+  );
 }
 
 function pathsMayOverlap(one: AnyMatch, other: AnyMatch): boolean {

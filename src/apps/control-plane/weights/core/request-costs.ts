@@ -41,12 +41,11 @@ export class RequestCosts {
   add({ endpoints, isServed }: ServiceTraffic, nowMs: number): void {
     const meters = isServed ? this.#served : this.#sent;
     for (const endpoint of endpoints) {
-      const meter = meters.get(endpoint.id) ?? {
+      const meter = meters.getOrInsertComputed(endpoint.id, () => ({
         sum: new AttemptCounter(),
         sinceMs: nowMs,
         cost: undefined,
-      };
-      meters.set(endpoint.id, meter);
+      }));
       meter.sum.add(endpoint);
     }
   }

@@ -71,8 +71,7 @@ export function groupVersionsByCollection(
   const collections = new Map<string, Map<string, string>>();
   for (const [name, version] of held) {
     const collection = collectionOfMember(name);
-    const members = collections.get(collection) ?? new Map<string, string>();
-    collections.set(collection, members.set(name, version));
+    collections.getOrInsertComputed(collection, () => new Map<string, string>()).set(name, version);
   }
   return collections;
 }

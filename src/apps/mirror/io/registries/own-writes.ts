@@ -21,8 +21,7 @@ export class RecentWriteOverlay {
 
   /** @param value `undefined` for a removal */
   add(folder: StoreFolder, name: string, value: string | undefined): void {
-    const writes = this.#writes.get(folder) ?? new Map<string, Write>();
-    this.#writes.set(folder, writes);
+    const writes = this.#writes.getOrInsertComputed(folder, () => new Map<string, Write>());
     writes.set(name, { value, untilMs: this.#clock.nowMs() + this.#holdMs });
   }
 

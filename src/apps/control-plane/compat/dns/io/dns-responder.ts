@@ -135,11 +135,9 @@ export class DnsResponder {
     const { byTag } = listed;
     if (byTag.size > MAX_CACHED_TAGS) byTag.clear();
     const key = `${place.name} ${tag}`;
-    const endpoints =
-      byTag.get(key) ??
-      toDnsEndpoints(view.endpoints().filter(place.reaches), compiledRulesOf(view).rules, tag);
-    byTag.set(key, endpoints);
-    return endpoints;
+    return byTag.getOrInsertComputed(key, () =>
+      toDnsEndpoints(view.endpoints().filter(place.reaches), compiledRulesOf(view).rules, tag),
+    );
   }
 
   #servers(): DnsEndpoint[] {
