@@ -167,8 +167,7 @@ function plantNackCursor(): () => void {
     "apply",
     function (this: EndpointSet, ...args) {
       const result = apply.apply(this, args);
-      const ids = rejected.get(this) ?? new Set();
-      rejected.set(this, ids);
+      const ids = rejected.getOrInsertComputed(this, () => new Set());
       for (const { id } of result.rejected) ids.add(id);
       return result;
     },

@@ -53,9 +53,7 @@ export class RegistrationLedger {
     };
     this.#entries.set(registrationId, entry);
     const name = `${key}/${instanceId}`;
-    const siblings = this.#byInstance.get(name);
-    if (siblings === undefined) this.#byInstance.set(name, [registrationId]);
-    else siblings.push(registrationId);
+    this.#byInstance.getOrInsert(name, []).push(registrationId);
   }
 
   /** Records that a superseded process registered again under a new id. */

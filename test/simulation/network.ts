@@ -30,11 +30,11 @@ export class SimNetwork implements ConnectionNetwork {
 
   link(from: string, to: string): LinkState {
     const key = `${from}>${to}`;
-    const known = this.#links.get(key);
-    if (known !== undefined) return known;
-    const link: LinkState = { isCut: false, delayMs: CALM_DELAY_MS, readMs: 0 };
-    this.#links.set(key, link);
-    return link;
+    return this.#links.getOrInsertComputed(key, () => ({
+      isCut: false,
+      delayMs: CALM_DELAY_MS,
+      readMs: 0,
+    }));
   }
 
   connect(client: SimProcess, address: string, purpose: StreamPurpose): SimStreamConnection {

@@ -66,9 +66,9 @@ export async function startApplicationMesh(stage: Stage): Promise<ApplicationMes
     args,
     variables = [],
   ) => {
-    const token =
-      tokens.get(identity) ?? weir("token", "create", "--service", identity, "--uses", "8");
-    tokens.set(identity, token);
+    const token = tokens.getOrInsertComputed(identity, () =>
+      weir("token", "create", "--service", identity, "--uses", "8"),
+    );
     return stage.spawnCommand(name, [
       ...within(args.includes("--capture") ? ["net_admin"] : []),
       ...[...variables, `WEIR_JOIN=${await token}`],

@@ -294,7 +294,5 @@ function callerOf(round: FaultTestCluster): Promise<number> {
     });
     return Number(new URL(origin).port);
   };
-  const caller = callers.get(round) ?? start();
-  callers.set(round, caller);
-  return caller;
+  return callers.getOrInsertComputed(round, start);
 }

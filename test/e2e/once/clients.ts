@@ -97,8 +97,7 @@ async function startChromium(stage: Stage): Promise<Client> {
   return async (job) => {
     const [url] = job.urls;
     const { origin } = new URL(url);
-    const page = pages.get(origin) ?? open(url);
-    pages.set(origin, page);
+    const page = pages.getOrInsertComputed(origin, () => open(url));
     return (await page).evaluate(payWithFetch, job);
   };
 }

@@ -106,9 +106,10 @@ async function createProxy(
         "grpc.enable_retries": 0,
         "grpc.use_local_subchannel_pool": 1,
       };
-      const client =
-        clients.get(host) ?? new Client(address, credentials.createInsecure(), options);
-      clients.set(host, client);
+      const client = clients.getOrInsertComputed(
+        host,
+        () => new Client(address, credentials.createInsecure(), options),
+      );
       return outcomeOf(askOverGrpc(client, question));
     },
   };

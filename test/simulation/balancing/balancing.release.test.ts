@@ -12,11 +12,9 @@ function figuresOf(policy: SimPolicy, name: string): BalancingResults {
   const scenario = BALANCING_SCENARIOS[name];
   if (scenario === undefined) throw new Error(`no scenario ${name}`);
   const key = `${policy} ${name}`;
-  const figures =
-    known.get(key) ??
-    simulateBalancing({ scenario, policy, utilisation: 0.8, seed: 7, measuredMs: 3_000 });
-  known.set(key, figures);
-  return figures;
+  return known.getOrInsertComputed(key, () =>
+    simulateBalancing({ scenario, policy, utilisation: 0.8, seed: 7, measuredMs: 3_000 }),
+  );
 }
 
 /** Pairs of scenarios that differ only in their load reports. The simple policies read no reports, so one run serves both. */

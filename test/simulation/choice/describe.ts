@@ -108,9 +108,7 @@ function groupBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): [
   const groups = new Map<string, Item[]>();
   for (const item of items) {
     const key = keyOf(item);
-    const group = groups.get(key) ?? [];
-    group.push(item);
-    groups.set(key, group);
+    groups.getOrInsert(key, []).push(item);
   }
   return [...groups];
 }

@@ -189,7 +189,7 @@ class ReadinessInvariants {
 
   #noteVisits({ watchers }: SimReplica, { visits }: Run): void {
     for (const stream of watchers.keys())
-      visits.set(stream.agentId, (visits.get(stream.agentId) ?? new Set()).add(stream));
+      visits.getOrInsertComputed(stream.agentId, () => new Set()).add(stream);
   }
 
   #checkStays({ name, watchers }: SimReplica, { visits }: Run, offSinceMs: number): void {

@@ -54,8 +54,7 @@ export class RolloutInvariants {
       const healthy = all.filter(isEligibleForRequests);
       this.#noteTrouble(name, all, healthy);
       const versions = new Set(healthy.map(({ metadata }) => metadata.get("version") ?? ""));
-      for (const version of versions)
-        if (!this.#appearedAtMs.has(version)) this.#appearedAtMs.set(version, timeline.nowMs);
+      for (const version of versions) this.#appearedAtMs.getOrInsert(version, timeline.nowMs);
       for (const version of new Set([...versions, ...this.#healthyAtMs.keys()]))
         (versions.has(version) ? this.#healthyAtMs : this.#lackingAtMs).set(
           version,

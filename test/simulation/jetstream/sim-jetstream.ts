@@ -6,9 +6,7 @@ const OF_WORLD = new WeakMap<SimulatedMesh, SimJetStream>();
 
 /** Returns the JetStream that all features of a world share. */
 export function jetStreamOf(world: SimulatedMesh): SimJetStream {
-  const jetStream = OF_WORLD.get(world) ?? new SimJetStream(world);
-  OF_WORLD.set(world, jetStream);
-  return jetStream;
+  return OF_WORLD.getOrInsertComputed(world, () => new SimJetStream(world));
 }
 
 /** Simulated NATS storage: the resource stream and the leader lease. Replicas access it via `JetStreamLink`. */

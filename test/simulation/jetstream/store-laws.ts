@@ -9,9 +9,7 @@ import { jetStreamOf } from "./sim-jetstream.ts";
 const OF_WORLD = new WeakMap<SimulatedMesh, StoreInvariants>();
 
 export function storeInvariantsOf(world: SimulatedMesh): StoreInvariants {
-  const laws = OF_WORLD.get(world) ?? new StoreInvariants(world);
-  OF_WORLD.set(world, laws);
-  return laws;
+  return OF_WORLD.getOrInsertComputed(world, () => new StoreInvariants(world));
 }
 
 /** The resource kinds that simulated features deliver to agents. */
@@ -45,7 +43,7 @@ export class StoreInvariants {
       seen.set(change, jetStream.replacedCount);
       const stored = `${changeId} ${revision}`;
       this.#orders.set(stored, ++this.#count);
-      if (!this.#firstOrders.has(stored)) this.#firstOrders.set(stored, this.#count);
+      this.#firstOrders.getOrInsert(stored, this.#count);
     });
   }
 

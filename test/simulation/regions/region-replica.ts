@@ -81,8 +81,7 @@ export class RegionReplica {
     });
     this.plane = plane;
     const open = (region: string) => {
-      const file = files.get(region) ?? new AgentDisk();
-      files.set(region, file);
+      const file = files.getOrInsertComputed(region, () => new AgentDisk());
       return file.store(process, stage);
     };
     plane.regions.start({

@@ -127,8 +127,7 @@ function say(lines: string[], { history }: View, change: SeenEndpointChange, lin
 
 function remember({ history }: View, change: SeenEndpointChange, by: string): void {
   const { kind, registrationId, isDraining } = change;
-  const past = history.get(instanceKeyOf(change)) ?? [];
-  history.set(instanceKeyOf(change), past);
+  const past = history.getOrInsert(instanceKeyOf(change), []);
   const at = new Date().toISOString().slice(11, 23);
   past.push(`${at} ${kind} ${registrationId}${isDraining ? " draining" : ""} by ${by}`);
   if (past.length > MAX_HISTORY) past.shift();

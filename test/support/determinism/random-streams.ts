@@ -9,12 +9,8 @@ export type RandomStreams = (name: string) => Random;
 export function randomStreams(seed: number): RandomStreams {
   const streams = new Map<string, Random>();
   return (name) => {
-    const known = streams.get(name);
-    if (known !== undefined) return known;
-    const stream = seededRandom(
-      createHash("sha256").update(`${seed} ${name}`).digest().readUInt32BE(),
+    return streams.getOrInsertComputed(name, () =>
+      seededRandom(createHash("sha256").update(`${seed} ${name}`).digest().readUInt32BE()),
     );
-    streams.set(name, stream);
-    return stream;
   };
 }

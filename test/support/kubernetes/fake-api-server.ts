@@ -148,9 +148,7 @@ export class FakeApiServer {
   }
 
   #of(plural: string): Map<string, Stored> {
-    const objects = this.#kinds.get(plural) ?? new Map();
-    this.#kinds.set(plural, objects);
-    return objects;
+    return this.#kinds.getOrInsertComputed(plural, () => new Map());
   }
 
   #changed(change: Change): void {

@@ -153,11 +153,13 @@ class Generator {
 
   #countServed(target: string, instance: string, startMs: number): void {
     const key = `${target} ${instance}`;
-    let served = this.#served.get(key);
-    if (served === undefined) {
-      served = { target, instance, count: 0, lastStartMs: 0, lastEndMs: 0 };
-      this.#served.set(key, served);
-    }
+    const served = this.#served.getOrInsertComputed(key, () => ({
+      target,
+      instance,
+      count: 0,
+      lastStartMs: 0,
+      lastEndMs: 0,
+    }));
     served.count++;
     served.lastStartMs = Math.max(served.lastStartMs, startMs);
     served.lastEndMs = Date.now();

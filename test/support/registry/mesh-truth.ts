@@ -49,8 +49,7 @@ export class RegistrationTruth {
     claim.holders.push(known);
     this.#known.set(known.registrationId, known);
     this.#claims.set(key, claim);
-    const keys = this.#keysOfService.get(known.service) ?? new Set();
-    this.#keysOfService.set(known.service, keys.add(key));
+    this.#keysOfService.getOrInsertComputed(known.service, () => new Set()).add(key);
     this.touched(registration);
   }
 

@@ -199,11 +199,9 @@ export class FakeBus implements Bus {
   }
 
   #entriesOf(subject: string): readonly Entry[] {
-    const known = this.#heard.get(subject);
-    if (known !== undefined) return known;
-    const found = [...this.#entries].filter(({ pattern }) => matchesSubject(pattern, subject));
-    this.#heard.set(subject, found);
-    return found;
+    return this.#heard.getOrInsertComputed(subject, () =>
+      [...this.#entries].filter(({ pattern }) => matchesSubject(pattern, subject)),
+    );
   }
 
   #failRequests(): void {

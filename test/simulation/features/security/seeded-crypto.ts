@@ -53,9 +53,7 @@ function parsedOnce(parse: (text: KeyText) => KeyObject): (text: KeyText) => Key
   const known = new Map<string, KeyObject>();
   return (text) => {
     const name = typeof text === "string" ? text : text.key.toString("base64");
-    const key = known.get(name) ?? exportedOnce(parse(text));
-    known.set(name, key);
-    return key;
+    return known.getOrInsertComputed(name, () => exportedOnce(parse(text)));
   };
 }
 

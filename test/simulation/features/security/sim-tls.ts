@@ -11,19 +11,20 @@ export class SimTls {
 
   /** @returns why the chain is rejected, worded as by Weir's clients; `undefined` if it is valid */
   whyUnverified(chain: string, roots: string, wallMs: number): string | undefined {
-    const paths = this.#paths.get(roots) ?? new Map<string, Validity | undefined>();
-    this.#paths.set(roots, paths);
-    if (!paths.has(chain)) paths.set(chain, validityOf(this.parse(chain), this.parse(roots)));
-    const validity = paths.get(chain);
+    const paths = this.#paths.getOrInsertComputed(
+      roots,
+      () => new Map<string, Validity | undefined>(),
+    );
+    const validity = paths.getOrInsertComputed(chain, () =>
+      validityOf(this.parse(chain), this.parse(roots)),
+    );
     if (validity === undefined) return "is not signed by the cluster's CA";
     if (wallMs < validity[0]) return "is not valid yet";
     return wallMs > validity[1] ? "has expired" : undefined;
   }
 
   parse(pem: string): X509Certificate[] {
-    const certificates = this.#parsed.get(pem) ?? certificatesIn(pem);
-    this.#parsed.set(pem, certificates);
-    return certificates;
+    return this.#parsed.getOrInsertComputed(pem, () => certificatesIn(pem));
   }
 }
 
