@@ -110,7 +110,8 @@ export async function createReplica(
     nats,
     settleAfter: "5s",
     joinToken: secured?.joinToken,
-    flags: ["--consul", consul],
+    // No Consul client caches a list here, and each drain after a restart would wait 40 s for one.
+    flags: ["--consul", consul, "--reader-cache-times", "consul=1s"],
   };
   let program: Program | undefined;
   return {
