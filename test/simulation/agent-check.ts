@@ -26,6 +26,7 @@ export class AgentCheck {
   readonly #seen = new AgentObservations();
   readonly #order = new AgentRegressionCheck();
   readonly #received = new Set<ServiceKey>();
+  readonly #isSettled = new Map<ServiceKey, boolean>();
   readonly #lastResortSinceMs = new Map<string, number>();
 
   constructor(world: SimWorld, agent: CheckedAgent) {
@@ -61,6 +62,11 @@ export class AgentCheck {
   /** Whether a replica has told this process the service's endpoints. Until then, the agent has only its saved state. */
   hasReceived(key: ServiceKey): boolean {
     return this.#received.has(key);
+  }
+
+  /** Whether the service's last update came from a settled replica. Until then, the agent keeps unlisted endpoints. */
+  hasSettledList(key: ServiceKey): boolean {
+    return this.#isSettled.get(key) === true;
   }
 
   /** When an endpoint that was already draining lost its last replacement at this agent; `undefined` if it never did. */
@@ -101,6 +107,7 @@ export class AgentCheck {
     listener.update(update);
     if (whole !== undefined) {
       if (update.kind !== "pending") this.#received.add(key);
+      this.#isSettled.set(key, update.settled);
       this.#seen.removals(whole.removals, whole.upserts);
       for (const endpoint of whole.upserts)
         if (update.settled || !isUndoneDrain(endpoint, before)) this.#seen.endpoint(key, endpoint);

@@ -67,9 +67,10 @@ function checkFindings(world: SimulatedMesh, name: string, plane: ControlPlane):
       const hasSeenMore = view
         ?.endpoints()
         .some((one) => !entry?.set.endpoints().some((own) => isSame(own, one)));
-      // An agent that is ahead of this replica keeps the instances that it has from a peer.
-      const keepsMore =
-        world.replicas.length > 1 && entry?.set.endpoints().some((own) => !view?.lists(own));
+      // An agent that is ahead of this replica keeps the instances that it has from a peer. So does one that has yet to hear
+      // that the replica has settled, which does not change the list's version.
+      const mayKeep = world.replicas.length > 1 || agent.check?.hasSettledList(key) !== true;
+      const keepsMore = mayKeep && entry?.set.endpoints().some((own) => !view?.lists(own));
       if (hasSeenMore || keepsMore) continue;
       const works = entry?.upstream.candidates.some(({ endpoint }) =>
         world.ledger.find(endpoint.registrationId)?.isRunning(),
