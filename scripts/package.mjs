@@ -1,6 +1,6 @@
 /**
- * `npm run package -- [--arch x64,arm64] [--format tar.gz,deb,rpm] [--out FOLDER] [--node-mirror URL] [--debian-mirror URL]`
- * makes the packages for each architecture, with Node and nats-server in them, and their SHA256SUMS. Needs Go, GNU tar and xz.
+ * `npm run package -- [--arch x64,arm64] [--format tar.gz,deb,rpm] [--out FOLDER] [--node-mirror URL]`
+ * makes the packages for each architecture, with Node and nats-server in them, and their SHA256SUMS. Needs Go and GNU tar.
  */
 import {
   chmodSync,
@@ -15,7 +15,15 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { ARCHITECTURES, addLibatomic, addNats, addNode, nfpm, run } from "./package/programs.mjs";
+import {
+  ARCHITECTURES,
+  addLibatomic,
+  addNats,
+  addNode,
+  findLibatomic,
+  nfpm,
+  run,
+} from "./package/programs.mjs";
 import { PROGRAM, root } from "./program.mjs";
 import { sha256 } from "./release-archive.ts";
 
@@ -100,14 +108,14 @@ function recipeOf(architecture) {
   };
 }
 
-async function build(options, scratch) {
-  const { arch, format, out, "node-mirror": nodeMirror, "debian-mirror": debianMirror } = options;
+async function build({ arch, format, out, "node-mirror": mirror }, scratch) {
   const architectures = arch.split(",");
   const unknown = architectures.find((one) => !Object.hasOwn(ARCHITECTURES, one));
   if (unknown !== undefined) throw new Error(`--arch takes x64 and arm64, not "${unknown}"`);
   const formats = format.split(",");
   if (formats.some((one) => !FORMATS.includes(one)))
     throw new Error(`--format takes ${FORMATS.join(", ")}, not "${format}"`);
+  if (formats.includes("tar.gz")) architectures.forEach(findLibatomic);
   const [common, target, packager] = [join(scratch, "weir"), resolve(out), nfpm(scratch)];
   addWeir(common);
   mkdirSync(target, { recursive: true });
@@ -117,11 +125,11 @@ async function build(options, scratch) {
     const home = join(cwd, "weir");
     cpSync(common, home, { recursive: true });
     addNats(home, architecture, cwd);
-    await addNode(home, architecture, nodeMirror, cwd);
+    await addNode(home, architecture, mirror, cwd);
     const name = `weir-${manifest.version}-linux-${architecture}`;
     writeFileSync(join(cwd, "nfpm.yaml"), JSON.stringify(recipeOf(architecture)));
     for (const kind of FORMATS.filter((known) => formats.includes(known))) {
-      if (kind === "tar.gz") await addLibatomic(home, architecture, debianMirror);
+      if (kind === "tar.gz") addLibatomic(home, architecture);
       run("chmod", ["-R", "u+w,go+rX,go-w", home]);
       const path = join(target, `${name}.${kind}`);
       if (kind === "tar.gz")
@@ -142,7 +150,6 @@ try {
     format: { type: "string", default: FORMATS.join() },
     out: { type: "string", default: join(root, "dist.packages") },
     "node-mirror": { type: "string", default: "https://nodejs.org/dist" },
-    "debian-mirror": { type: "string", default: "https://deb.debian.org/debian" },
   };
   await build(parseArgs({ options }).values, scratch);
 } catch (error) {

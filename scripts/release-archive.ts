@@ -31,8 +31,7 @@ export async function unpackRelease(
   execFileSync("tar", ["--no-same-owner", "-xzf", "-"], { cwd: directory, input });
 }
 
-/** @throws an error that names the URL */
-export async function download(url: string): Promise<Buffer> {
+async function download(url: string): Promise<Buffer> {
   try {
     const response = await fetch(url, { signal: AbortSignal.timeout(DOWNLOAD_TIMEOUT_MS) });
     if (!response.ok) throw new Error(`status ${response.status}`);

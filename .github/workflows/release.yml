@@ -33,6 +33,7 @@ jobs:
           cache: false
       - name: Compare the tag with the version
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
+      - run: sudo apt-get update && sudo apt-get install -y libatomic1 libatomic1-arm64-cross
       - run: npm run package
       - name: Try the .deb
         run: |

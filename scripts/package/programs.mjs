@@ -2,11 +2,10 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { download, sha256, unpackRelease } from "../release-archive.ts";
+import { unpackRelease } from "../release-archive.ts";
 
 const {
   node: NODE,
-  libatomic: LIBATOMIC,
   nats: NATS,
   nfpm: NFPM,
 } = JSON.parse(readFileSync(new URL("../../packaging/versions.json", import.meta.url), "utf8"));
@@ -32,28 +31,27 @@ export async function addNode(home, architecture, mirror, scratch) {
 }
 
 /**
- * Puts libatomic and its licence into `home`. Node needs the library, a tarball cannot declare that dependency, and slim
- * application images lack it. Debian's build needs only glibc 2.17.
- * @param mirror has the layout of deb.debian.org/debian
+ * Finds this machine's libatomic for an architecture. Node needs the library, a tarball cannot declare that dependency, and
+ * slim application images lack it.
  */
-export async function addLibatomic(home, architecture, mirror) {
-  const { folder, version, checksums } = LIBATOMIC;
-  const name = `libatomic1_${version}_${ARCHITECTURES[architecture]}.deb`;
-  const deb = await download(`${mirror}/${folder}/${name}`);
-  if (sha256(deb) !== checksums[architecture])
-    throw new Error(`${name} of ${mirror} does not have the checksum in packaging/versions.json`);
-  // A .deb is an ar archive. Its last member has the files, after a header of 60 bytes.
-  const input = deb.subarray(deb.indexOf("data.tar.xz") + 60);
-  const library = execFileSync("tar", ["-xJOf", "-", "--wildcards", "*/libatomic.so.1.*"], {
-    input,
-  });
-  mkdirSync(join(home, "lib"));
-  writeFileSync(join(home, "lib/libatomic.so.1"), library);
-  const notice = `libatomic is part of GCC. This is Debian's build ${version}, whose source is in ${folder} of Debian's archive.`;
-  const licence = readFileSync(
-    new URL("../../packaging/linux/libatomic-licence.txt", import.meta.url),
+export function findLibatomic(architecture) {
+  const triplet = `${architecture === "x64" ? "x86_64" : "aarch64"}-linux-gnu`;
+  const folders = [`/usr/lib/${triplet}`, `/usr/${triplet}/lib`];
+  if (architecture === process.arch) folders.push("/usr/lib64");
+  const path = folders.map((folder) => join(folder, "libatomic.so.1")).find(existsSync);
+  if (path !== undefined) return path;
+  throw new Error(
+    `the tarball for ${architecture} needs libatomic.so.1 in ${folders.join(" or ")}: on Debian or Ubuntu, install libatomic1-${ARCHITECTURES[architecture]}-cross; or leave it out with --arch or --format`,
   );
-  writeFileSync(join(home, "licenses/libatomic.txt"), `${notice}\n\n${licence}`);
+}
+
+export function addLibatomic(home, architecture) {
+  mkdirSync(join(home, "lib"));
+  writeFileSync(join(home, "lib/libatomic.so.1"), readFileSync(findLibatomic(architecture)));
+  cpSync(
+    new URL("../../packaging/linux/libatomic-licence.txt", import.meta.url),
+    join(home, "licenses/libatomic.txt"),
+  );
 }
 
 /** Go checks each module against its public checksum database. @returns the program's path */
