@@ -40,7 +40,7 @@ export async function buildArtifacts(stage: Stage): Promise<ContainerArtifacts> 
   const oldPackages = await cached(stage, LATEST_RELEASE, (target) => {
     const checkout = mkdtempSync(join(stage.directory, "checkout-"));
     checkOutCommit(LATEST_RELEASE, checkout);
-    return buildPackages(stage.directory, checkout, [`--out=${target}`]);
+    return buildPackages(stage.directory, checkout, [`--out=${target}`, "--format=deb"]);
   });
   const newPackages = join(stage.directory, "packages");
   const given = process.env["WEIR_DEB"];
