@@ -15,24 +15,37 @@ function aMember(service: string, changes: Partial<Container>, directAccess = "b
   const local = {
     key: `${service}@${changes.address}`,
     instance,
-    directAccess,
   } as unknown as InboundInstance;
-  const membership = { service: `default/${service}`, local, findsPorts: false };
+  const membership = { service: `default/${service}`, local, findsPorts: false, directAccess };
   const container = aContainer({ otherNetworks: [], ...changes });
   return { local, managed: { container, membership } as unknown as ManagedContainer };
 }
 
-function aHost() {
-  const host = { script: "untouched", members: [] as ReturnType<typeof aMember>[] | undefined };
+function aHost(isSecured = true) {
+  const host = {
+    script: "untouched",
+    saved: "",
+    members: [] as ReturnType<typeof aMember>[] | undefined,
+    outsiders: [] as Container[],
+  };
   const ports = new ContainerPorts({
     clock: new FakeClock(),
     log: quietLog,
     isProven: async (address) => host.script.includes(address),
     install: async (script) => Object.assign(host, { script }),
+    save: async ({ script }) => void Object.assign(host, { saved: script }),
+    isSecured,
+    meshRange: "10.87.128.0/17",
+    interfaces: () => ["veth1", "veth2"],
   });
-  ports.start(() => host.members?.map(({ managed }) => managed));
+  ports.start(() => {
+    const managed = host.members?.map((one) => one.managed);
+    return managed && { managed, all: [...managed.map((one) => one.container), ...host.outsiders] };
+  });
   const closed = () =>
-    [...host.script.matchAll(/ip daddr (\S+) tcp dport \{ 80 \}/g)].map(([, address]) => address);
+    [...host.script.matchAll(/ip daddr (\S+) tcp dport \{ 80 \} reject/g)].map(
+      ([, address]) => address,
+    );
   return { host, ports, closed };
 }
 
@@ -60,7 +73,35 @@ test("only the containers of a restricted service are closed, including one that
   expect([closed(), host.script.includes("dport 8080")]).toEqual([[], true]);
   host.members = [stopped, aMember("web", { address: "10.0.0.3", hostPorts })];
   await ports.review();
+  expect(host.script).not.toContain("dport 8080");
+  host.members = [web];
+  await ports.review();
   expect(host.script).not.toContain("chain");
+});
+
+test("a new service's ports are closed before its first start, for each container that has not been seen", async () => {
+  const own = { name: "own", address: "", aliases: [], isInternal: false, isOnHost: true };
+  const created = aMember("orders", {
+    state: "created",
+    otherNetworks: [{ ...own, subnets: ["172.18.0.0/16", "fd85::/64"] }],
+  });
+  const [secured, plain] = [aHost(), aHost(false)];
+  for (const { host, ports } of [secured, plain]) {
+    host.members = [created];
+    host.outsiders = [
+      aContainer({ macAddresses: ["02:00:00:00:00:01"] }),
+      aContainer({ macAddresses: ["02:00:00:00:00:02"], state: "exited" }),
+    ];
+    await ports.review();
+    await ports.stop();
+  }
+  const { script, saved } = secured.host;
+  expect(new Set(script.match(/(?<=daddr )\S+(?= tcp dport \{ 80 \} drop)/g))).toEqual(
+    new Set(["10.87.128.0/17", "172.18.0.0/16", "fd85::/64", "fe80::/10"]),
+  );
+  expect(script).toContain('{ 02:00:00:00:00:01 } oifname { "veth1", "veth2" } return');
+  expect(saved).toBe(script);
+  expect(plain.host.script).not.toContain("chain");
 });
 
 test("the rules stay while Docker does not respond, and until each running service is known", async () => {
@@ -88,6 +129,7 @@ test("a container on a network that bypasses the host does not count as closed",
     aliases: [],
     isInternal: false,
     isOnHost: false,
+    subnets: [],
   };
   const [inside, outside] = [
     aMember("orders", { address: "10.0.0.2" }),

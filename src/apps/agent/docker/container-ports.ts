@@ -2,9 +2,12 @@ import type { OtherInstances, PortBlocker } from "../../../proxy/direct-access.t
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import { BoundedMap } from "../../../shared/core/bounded-map.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
+import { RetriedSave } from "../../../shared/timing/retried-save.ts";
+import { SerialQueue } from "../../../shared/timing/serial-queue.ts";
 import { containerPortRules, type PortRules } from "../closed-ports/core/port-rules.ts";
 import { RuleKeeper, type RuleKeeperDependencies } from "../closed-ports/rule-keeper.ts";
 import { closedContainer, isBehindHost } from "./core/closed-container.ts";
+import type { Container } from "./core/container.ts";
 import type { ManagedContainer } from "./managed-container.ts";
 
 /** How long the previous run's rules stay unchanged while the proxies of running containers are starting. */
@@ -16,7 +19,20 @@ const MAX_SERVICES = 1_000;
 const ADVICE = "The kernel needs the nftables families inet and bridge";
 
 export interface ContainerPortsDependencies extends RuleKeeperDependencies {
+  readonly isSecured: boolean;
+  /** The addresses that containers get on the mesh's own network. */
+  readonly meshRange: string;
   install(script: string): Promise<unknown>;
+  /** Stores the rules for the next boot. */
+  save(rules: PortRules): Promise<void>;
+  /** Returns the host's ends of all containers' interfaces. */
+  interfaces(): readonly string[];
+}
+
+export interface HostContainers {
+  readonly managed: readonly ManagedContainer[];
+  /** Includes the containers outside the mesh. */
+  readonly all: readonly Container[];
 }
 
 interface Plan {
@@ -31,20 +47,33 @@ interface Plan {
 export class ContainerPorts implements PortBlocker {
   readonly #deps: ContainerPortsDependencies;
   readonly #keeper: RuleKeeper;
+  readonly #saver: RetriedSave;
+  readonly #work = new SerialQueue();
   /** Whether each service refuses some caller, or may do so. An entry outlives a deploy of the service. */
   readonly #isRestricted = new BoundedMap<ServiceKey, boolean>(MAX_SERVICES);
-  #containers: () => readonly ManagedContainer[] | undefined = () => undefined;
+  #containers: () => HostContainers | undefined = () => undefined;
   #startingUntilMs: number | undefined;
   #wanted: Plan | undefined;
 
   constructor(deps: ContainerPortsDependencies) {
     this.#deps = deps;
     this.#keeper = new RuleKeeper(deps, ADVICE);
+    this.#saver = new RetriedSave(
+      deps.clock,
+      async () => this.#wanted && deps.save(this.#wanted.rules),
+      (err) => deps.log.error({ err }, "the containers' closed ports will not outlast a reboot"),
+    );
   }
 
   /** @param containers returns `undefined` while the list may lack running containers, whose rules must then stay */
-  start(containers: () => readonly ManagedContainer[] | undefined): void {
+  start(containers: () => HostContainers | undefined): void {
     this.#containers = containers;
+  }
+
+  /** Saves the rules, and leaves them in force. */
+  async stop(): Promise<void> {
+    await this.applied();
+    await this.#saver.stop();
   }
 
   async block(
@@ -66,15 +95,26 @@ export class ContainerPorts implements PortBlocker {
 
   /** Call after each change of a container. @returns the keys of the instances whose ports are closed */
   review(): Promise<ReadonlySet<string>> {
-    const all = this.#containers();
-    if (all !== undefined && !this.#isStarting(all)) this.#wanted = this.#plan(all);
-    return this.#ensure();
+    // The plan is made after the wait, so that a burst of changes does not install each outdated state in turn.
+    return this.#work.run(() => {
+      const host = this.#containers();
+      if (host !== undefined && !this.#isStarting(host.managed)) this.#wanted = this.#plan(host);
+      return this.#ensure();
+    });
+  }
+
+  /** Resolves when the reviews so far have ended. Until then, even the agent cannot connect to a new container. */
+  applied(): Promise<void> {
+    return this.#work.finished();
   }
 
   async #ensure(): Promise<ReadonlySet<string>> {
     if (this.#wanted === undefined) return new Set();
     const { closedKeys, rules } = this.#wanted;
-    const isInForce = await this.#keeper.ensure(rules, () => this.#deps.install(rules.script));
+    const isInForce = await this.#keeper.ensure(rules, () => {
+      this.#saver.saveSoon();
+      return this.#deps.install(rules.script);
+    });
     return isInForce ? closedKeys : new Set();
   }
 
@@ -87,27 +127,32 @@ export class ContainerPorts implements PortBlocker {
     return nowMs < this.#startingUntilMs && all.filter(isRunning).some(isUnknown);
   }
 
-  #plan(all: readonly ManagedContainer[]): Plan {
-    const taken = new Set(
-      all.filter(isRunning).flatMap(({ container }) => container.hostPorts.map(({ port }) => port)),
-    );
-    const closed = all.filter(
+  #plan({ managed, all }: HostContainers): Plan {
+    const { isSecured, meshRange } = this.#deps;
+    const running = all.filter(({ state }) => state === "running");
+    const taken = new Set(running.flatMap(({ hostPorts }) => hostPorts.map(({ port }) => port)));
+    const closed = managed.filter(
       ({ membership }) =>
         membership !== undefined &&
-        this.#isRestricted.get(membership.service) === true &&
-        (membership.local?.directAccess ?? "blocked") === "blocked",
+        // The rules of a new service arrive only after its first container has started.
+        (this.#isRestricted.get(membership.service) ?? isSecured) &&
+        membership.directAccess === "blocked",
     );
     const containers = closed.map(({ container, membership }) => {
       const ports = membership?.local?.instance.ports ?? [];
       const numbers = ports.map(({ port }) => port);
-      return closedContainer(container, numbers, membership?.findsPorts === true, taken);
+      return closedContainer(container, numbers, membership?.findsPorts === true, taken, meshRange);
     });
     const keys = closed
       .filter(isRunning)
       .flatMap(
         ({ container, membership }) => (isBehindHost(container) && membership?.local?.key) || [],
       );
-    return { closedKeys: new Set(keys), rules: containerPortRules(containers) };
+    const rules = containerPortRules(containers, {
+      macAddresses: running.flatMap(({ macAddresses }) => macAddresses),
+      interfaces: containers.length > 0 ? this.#deps.interfaces() : [],
+    });
+    return { closedKeys: new Set(keys), rules };
   }
 }
 

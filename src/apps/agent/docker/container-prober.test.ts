@@ -18,8 +18,8 @@ function aService(probedPorts = [80, 9100], listed = probedPorts) {
           : { ok: false, detail: "", isRefused: true },
     };
     const otherNetworks = [
-      { name: "lan", address: "lan", aliases: [], isInternal: false, isOnHost: false },
-      { name: "own", address: "own", aliases: [], isInternal: false, isOnHost: true },
+      { name: "lan", address: "lan", aliases: [], isInternal: false, isOnHost: false, subnets: [] },
+      { name: "own", address: "own", aliases: [], isInternal: false, isOnHost: true, subnets: [] },
     ];
     const membership = {
       service: serviceKey("shop", "orders"),

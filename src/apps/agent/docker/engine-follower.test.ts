@@ -100,10 +100,10 @@ test("a container that Docker cannot inspect is a problem only while it may be o
   exited.playSilently("exit");
   unrelated.changes = { NetworkSettings: { Networks: {} } };
   unrelated.playSilently("start");
-  fake.faults.set(exited.id, 500).set(unrelated.id, 500);
+  fake.faults.set(exited.id, 500).set(unrelated.id, "hang");
   await follower.start();
+  await waitUntil(() => expect(fake.paths.join()).toContain(unrelated.id));
   expect(follower.problem).toBeUndefined();
-  expect(fake.paths.join()).not.toContain(unrelated.id);
   fake.faults.set(web.id, 500);
   web.play("unhealthy");
   await waitUntil(() => expect(follower.problem).toContain("answered 500"));

@@ -81,6 +81,11 @@ export class EngineFollower {
     return this.#problem === undefined;
   }
 
+  /** All of the host's containers, including those outside the mesh. */
+  get containers(): Container[] {
+    return [...this.#followed.values()].flatMap(({ container }) => container ?? []);
+  }
+
   /** Resolves after the first attempt to read all containers. */
   start(): Promise<void> {
     return new Promise((resolve) => void this.#run(resolve));
@@ -92,8 +97,7 @@ export class EngineFollower {
   }
 
   #dropDoubtful(): void {
-    const known = [...this.#followed.values()].flatMap(({ container }) => container ?? []);
-    for (const container of this.#unseen.findDoubtful(known)) {
+    for (const container of this.#unseen.findDoubtful(this.containers)) {
       this.#options.log.warn(
         { container: container.name },
         "the container may have lost its address, and leaves the mesh until Docker responds",
@@ -173,8 +177,8 @@ export class EngineFollower {
       followed.isOffBridge = listed?.address === "";
       // An unrelated container that hangs in Docker must not delay the agent's start.
       if (listed?.isUnrelated && !projects.has(listed.project ?? "") && !followed.container) {
-        // Its names matter as soon as another container of its project joins.
-        if (listed.project !== undefined) void this.#refresh(id);
+        // It can share a network with a closed container, or its project can join later.
+        void this.#refresh(id);
       } else if (isFirst || !matchesListing(followed.container, listed)) due.push(id);
     }
     return due;

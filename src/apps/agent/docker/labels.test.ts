@@ -19,6 +19,7 @@ test("labels select the ports and the instance's fields", () => {
   expect(read({ port: "none" })).toEqual({
     service: "shop/orders",
     isShared: false,
+    directAccess: "blocked",
     local: undefined,
     listedPorts: [],
     findsPorts: false,

@@ -18,6 +18,7 @@ import {
   DEFAULT_PORT_LABEL,
   withAgentLabels,
 } from "../../../shared/core/agent-labels.ts";
+import type { DirectAccessMode } from "../../../shared/core/direct-access.ts";
 import type { Port } from "../../../shared/core/instance.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
@@ -71,6 +72,7 @@ export interface Membership {
   readonly isShared: boolean;
   /** `undefined` for a container that only makes calls. */
   readonly local: InboundInstance | undefined;
+  readonly directAccess: DirectAccessMode;
   /** The ports that the label or the image names. They come first among the instance's ports. */
   readonly listedPorts: readonly Port[];
   /** Whether the other ports on which the container listens are registered too. */
@@ -100,13 +102,7 @@ export function readMembership(
 ): Membership | undefined {
   const labels = ownLabels(container);
   if (Object.keys(labels).length === 0) return undefined;
-  for (const name of Object.keys(labels).filter((one) => !LABELS.includes(one))) {
-    const guess = closestWord(name, LABELS);
-    throw labelError(
-      name,
-      `is unknown; ${guess ? `did you mean ${LABEL_PREFIX}${guess}?` : `the labels are ${LABELS.join(", ")}`}`,
-    );
-  }
+  rejectUnknownLabels(labels);
   const { service: name, instance = "" } = labels;
   if (name === undefined) throw labelError("service", "is missing");
   if (!serviceField.safeParse(name).success)
@@ -140,6 +136,7 @@ export function readMembership(
   checkStopSignal(labels["stop-signal"], container);
   const fields = parseInstanceLabel(instance);
   const isShared = readSwitch(labels, "shared");
+  const directAccess = fields.directAccess ?? defaults.directAccess ?? "blocked";
   const added = {
     [PROJECT_LABEL]: container.project,
     [HOST_LABEL]: hostLabelOf(container, isShared),
@@ -148,6 +145,7 @@ export function readMembership(
   return {
     service: serviceKey(namespace, service),
     isShared,
+    directAccess,
     listedPorts,
     findsPorts,
     mayOnlyCall: !("port" in labels) && listedPorts.length === 0,
@@ -159,12 +157,22 @@ export function readMembership(
             ...readInstance(container, { service, ports, added }, fields, search, {
               namespace,
               locality: defaults.locality,
-              directAccess: defaults.directAccess,
+              directAccess,
             }),
             ...forwarding,
             gainsPorts: findsPorts,
           },
   };
+}
+
+function rejectUnknownLabels(labels: Container["labels"]): void {
+  for (const name of Object.keys(labels).filter((one) => !LABELS.includes(one))) {
+    const guess = closestWord(name, LABELS);
+    throw labelError(
+      name,
+      `is unknown; ${guess ? `did you mean ${LABEL_PREFIX}${guess}?` : `the labels are ${LABELS.join(", ")}`}`,
+    );
+  }
 }
 
 function portLabels(
@@ -258,7 +266,7 @@ function readInstance(
   }: { service: string; ports: Port[]; added: Record<string, string | undefined> },
   label: z.infer<typeof instanceLabelSchema>,
   search: ServerSearch,
-  { namespace, locality, directAccess = "blocked" }: LabelDefaults,
+  { namespace, locality, directAccess }: LabelDefaults,
 ): InboundInstance {
   const { inbound = "auto", ...fields } = label;
   if (inbound === "none")

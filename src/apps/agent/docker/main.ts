@@ -5,6 +5,7 @@ import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
 import { BoundedMap } from "../../../shared/core/bounded-map.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
+import type { Prober } from "../../../shared/probe/prober.ts";
 import { type CleanupStack, startWithCleanup } from "../../../shared/process/cleanup-stack.ts";
 import { repeatTogether } from "../../../shared/timing/repeat.ts";
 import { systemClock as clock } from "../../../shared/timing/system-clock.ts";
@@ -38,7 +39,9 @@ import { Containers } from "./containers.ts";
 import type { FormerPorts } from "./core/default-port.ts";
 import { EngineFollower } from "./engine-follower.ts";
 import { DockerEngine } from "./io/engine.ts";
+import { containerInterfaces } from "./io/host-network.ts";
 import { HostProcesses } from "./io/host-processes.ts";
+import { restorePortRules, savePortRules } from "./io/saved-port-rules.ts";
 import { openImageFile, openPortFile, openRegistrationFile } from "./io/state-files.ts";
 import { SavedMap } from "./saved-map.ts";
 import { SavedRegistrations } from "./saved-registrations.ts";
@@ -75,6 +78,8 @@ async function startDockerAgent(
   cleanup: CleanupStack,
 ): Promise<RunningMachine> {
   const gateway = new BridgeGateway(given.docker, options, cleanup);
+  // At a boot, applications are starting already, so this step comes first.
+  const restoreProblem = await restorePortRules(given.stateDir, gateway.run);
   // The bridge does not exist at the first start. `openBridge` tries again, and reports any failure.
   const hasBridge = await gateway.ensure().then(
     () => true,
@@ -90,6 +95,8 @@ async function startDockerAgent(
   const identity = runtime.joined?.identity;
   const first = withOwnNames(given, identity);
   const { log, security, changes } = runtime;
+  if (restoreProblem !== undefined)
+    log.error({ problem: restoreProblem }, "the containers' ports could not be closed early");
   const unused = commandOnlySettings(first);
   if (unused.length > 0) log.warn({ unused }, "these settings apply only to a command");
   let current = first;
@@ -215,8 +222,14 @@ async function serveContainers(
     clock,
     log,
     isProven: gateway.isProven,
+    isSecured: joined !== undefined,
+    meshRange: config().docker.containerRange,
+    interfaces: containerInterfaces,
     install: (script) => gateway.run("nft", ["--file", "-"], script),
+    save: (rules) => savePortRules(config().stateDir, rules),
   });
+  cleanup.defer(() => portBlocker.stop());
+  const prober = proberByKind(PROBERS_BY_KIND);
   const proxies = new ServiceProxies((service) => config().programOf(service), {
     ...runtime,
     portBlocker,
@@ -243,7 +256,9 @@ async function serveContainers(
     engine,
     processes,
     plane: host.proxy.plane,
-    prober: proberByKind(PROBERS_BY_KIND),
+    prober: {
+      probe: (...probe) => portBlocker.applied().then(() => prober.probe(...probe)),
+    } satisfies Prober,
     proxies,
     config,
     isSecured: joined !== undefined,
@@ -287,7 +302,9 @@ async function serveContainers(
     ],
   });
   await cleanup.waitFor(Promise.all([follower.start().then(read.resolve), guard.review()]));
-  portBlocker.start(() => (follower.isConnected ? containers.all : undefined));
+  portBlocker.start(() =>
+    follower.isConnected ? { managed: containers.all, all: follower.containers } : undefined,
+  );
   containers.observe(() => void portBlocker.review());
   cleanup.defer(repeatTogether(clock, SWEEP_MS, () => void portBlocker.review()));
   await registrations.endFormer(containers.instanceKeys());

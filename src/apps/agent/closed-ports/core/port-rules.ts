@@ -17,6 +17,8 @@ export interface PortRules {
 export interface ClosedContainer {
   readonly addresses: readonly string[];
   readonly macAddresses: readonly string[];
+  /** Where the container, or one that replaces it, can appear at its next start. */
+  readonly subnets: readonly string[];
   readonly ports: readonly number[];
   /** Whether every port that the container may open belongs to its service. */
   readonly closesAll: boolean;
@@ -24,9 +26,18 @@ export interface ClosedContainer {
   readonly published: readonly { readonly address: string | undefined; readonly port: number }[];
 }
 
+/** The running containers that the agent has seen. Docker reuses addresses, but each start gets a new interface. */
+export interface SeenContainers {
+  readonly macAddresses: readonly string[];
+  /** The host's ends of the containers' interfaces. */
+  readonly interfaces: readonly string[];
+}
+
 export const CONTAINER_PORTS_TABLE = "weir_ports_docker";
 
 const REJECT = "reject with tcp reset";
+
+const NEW_CONNECTION = "tcp flags & (syn | ack) == syn";
 
 /** @param file the absolute path of the file that lists the ports, which identifies the agent */
 export function machinePortsTable(file: string): string {
@@ -46,8 +57,11 @@ export function machinePortRules(table: string, ports: readonly number[]): PortR
   return rulesOf(table, { inet: ports.length > 0 ? chains : [] });
 }
 
-/** The host's own connections, and so the agent's, pass none of these hooks. */
-export function containerPortRules(containers: readonly ClosedContainer[]): PortRules {
+/** The host, and so the agent, can still connect to each container that the agent has seen. */
+export function containerPortRules(
+  containers: readonly ClosedContainer[],
+  seen: SeenContainers,
+): PortRules {
   const routed = containers.flatMap((one) =>
     one.addresses.flatMap((address) =>
       portMatches(one).map((ports) => `${destination(address)} ${ports} ${REJECT}`),
@@ -76,17 +90,45 @@ export function containerPortRules(containers: readonly ClosedContainer[]): Port
       ...published,
     ]),
   ];
-  // Traffic within one network reaches the chains above only if the module br_netfilter is loaded.
-  const bridge = nftChain("bridged", "filter hook forward priority 10", bridged);
-  const tables = routed.length + published.length > 0 ? { inet, bridge } : { inet: [], bridge: [] };
-  return rulesOf(CONTAINER_PORTS_TABLE, tables);
+  const unseen = unseenContainerRules(containers, seen);
+  const bridge = [
+    // Traffic within one network reaches the chains above only if the module br_netfilter is loaded.
+    ...nftChain("bridged", "filter hook forward priority 10", [...bridged, ...unseen]),
+    // Routed connections, and those that docker-proxy makes for a published port, enter a network here.
+    ...nftChain("entering", "filter hook output priority 10", unseen),
+  ];
+  const isEmpty = routed.length + published.length + unseen.length === 0;
+  return rulesOf(CONTAINER_PORTS_TABLE, isEmpty ? { inet: [], bridge: [] } : { inet, bridge });
+}
+
+/**
+ * A container that the agent has not seen could be a closed one that has started since. The rules drop instead of
+ * rejecting, so that a connection to any other container only waits until the agent has seen that container.
+ */
+function unseenContainerRules(
+  containers: readonly ClosedContainer[],
+  { macAddresses, interfaces }: SeenContainers,
+): string[] {
+  const closing = containers
+    .filter(({ ports, closesAll }) => closesAll || ports.length > 0)
+    .flatMap(({ subnets, ports, closesAll }) => {
+      const ofPorts = closesAll ? "" : `tcp dport ${setOf(ports)} `;
+      return subnets.map(
+        (subnet) => `${NEW_CONNECTION} oifname "veth*" ${destination(subnet)} ${ofPorts}drop`,
+      );
+    });
+  if (closing.length === 0) return [];
+  const names = interfaces.map((name) => `"${name}"`).join(", ");
+  const admitting = `ether daddr { ${macAddresses.join(", ")} } oifname { ${names} } return`;
+  const hasSeen = macAddresses.length > 0 && interfaces.length > 0;
+  return [...(hasSeen ? [admitting] : []), ...new Set(closing)];
 }
 
 /** Known ports lose their open connections too. At other numbers, that would end the container's own calls. */
 function portMatches({ ports, closesAll }: ClosedContainer): string[] {
   return [
     ...(ports.length > 0 ? [`tcp dport ${setOf(ports)}`] : []),
-    ...(closesAll ? ["tcp flags & (syn | ack) == syn"] : []),
+    ...(closesAll ? [NEW_CONNECTION] : []),
   ];
 }
 

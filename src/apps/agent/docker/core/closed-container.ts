@@ -1,22 +1,30 @@
 import type { ClosedContainer } from "../../closed-ports/core/port-rules.ts";
 import { addressesOf, type Container } from "./container.ts";
 
+/** Each container on a network with IPv6 also has an address in this range. */
+const LINK_LOCAL_RANGE = "fe80::/10";
+
 /**
  * Returns what must be closed so that only the host reaches a container's ports. A container that does not run keeps its
  * host ports closed, because its application may listen before the agent learns of its start.
  * @param taken the host ports that running containers use
+ * @param meshRange the addresses that containers get on the mesh's own network
  */
 export function closedContainer(
   container: Container,
   ports: readonly number[],
   closesAll: boolean,
   taken: ReadonlySet<number>,
+  meshRange: string,
 ): ClosedContainer {
   const { ipv6Addresses, macAddresses, hostPorts } = container;
   const isRunning = container.state === "running";
+  const subnets = container.otherNetworks.flatMap((network) => network.subnets);
+  const hasIpv6 = subnets.some((subnet) => subnet.includes(":"));
   return {
     addresses: isRunning ? [...addressesOf(container), ...ipv6Addresses] : [],
     macAddresses: isRunning ? macAddresses : [],
+    subnets: [meshRange, ...subnets, ...(hasIpv6 ? [LINK_LOCAL_RANGE] : [])],
     ports,
     closesAll,
     published: hostPorts.filter(

@@ -70,7 +70,7 @@ test.each<[Partial<Container>, RegExp]>([
 });
 
 const otherNetworks = [
-  { name: "default", address: "", aliases: [], isInternal: false, isOnHost: true },
+  { name: "default", address: "", aliases: [], isInternal: false, isOnHost: true, subnets: [] },
 ];
 
 test.each<[string, Partial<Container>, boolean]>([

@@ -9,6 +9,8 @@ export interface ContainerNetwork {
   readonly isInternal: boolean;
   /** Whether the host has an address in this network. An address in any other network could be another machine's. */
   readonly isOnHost: boolean;
+  /** The address ranges of a bridge network; none for other drivers. */
+  readonly subnets: readonly string[];
 }
 
 /** What the agent knows about a container. Signals are numbers, and times are wall-clock times. */

@@ -6,7 +6,14 @@ import { portsToAdd } from "./open-ports.ts";
 const range = (first: number, length: number): number[] =>
   Array.from({ length }, (_, i) => first + i);
 
-const OWN_NETWORK = { name: "own", address: "", aliases: [], isInternal: false, isOnHost: true };
+const OWN_NETWORK = {
+  name: "own",
+  address: "",
+  aliases: [],
+  isInternal: false,
+  isOnHost: true,
+  subnets: [],
+};
 
 test.each<[string, number[], number[], number[], number[]]>([
   ["other ports", [80], [50_051, 80, 9090], [], [9090, 50_051]],

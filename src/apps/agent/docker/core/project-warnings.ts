@@ -34,7 +34,7 @@ export function isolationWarnings(
   const bypasses = others.flatMap((one) => sharedNetworks(one.container, container));
   if (isSecured && bypasses.length > 0)
     warnings.push(
-      `other containers share its network ${listOf(bypasses.map(({ name }) => name))}, which bypasses access rules if it starts while the agent is down; remove that network, for example with weir compose override --mesh-only`,
+      `other containers share its network ${listOf(bypasses.map(({ name }) => name))}, which bypasses access rules between a reboot and the agent's start; remove that network, for example with weir compose override --mesh-only`,
     );
   const strangers = others.filter(
     (one) =>

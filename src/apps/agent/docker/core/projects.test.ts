@@ -46,7 +46,11 @@ function known(
 }
 
 function on(name: string, aliases: string[] = [], isInternal = false) {
-  return { otherNetworks: [{ name, address: `on:${name}`, aliases, isInternal, isOnHost: true }] };
+  return {
+    otherNetworks: [
+      { name, address: `on:${name}`, aliases, isInternal, isOnHost: true, subnets: [] },
+    ],
+  };
 }
 
 const app = known("shop-app-1", "shop/app", on("front"));

@@ -159,12 +159,16 @@ export const networkSchema = z.object({
   }),
 });
 
-export type NetworkKind = Pick<ContainerNetwork, "isInternal" | "isOnHost">;
+const subnetSchema = z.union([z.cidrv4(), z.cidrv6()]);
+
+export type NetworkKind = Pick<ContainerNetwork, "isInternal" | "isOnHost" | "subnets">;
 
 export function toNetworkKind(network: z.infer<typeof networkSchema> | undefined): NetworkKind {
   const option = (name: string): string | undefined =>
     network?.Options[`com.docker.network.bridge.${name}`];
+  const ranges = network?.Driver === "bridge" ? network.IPAM.Config : undefined;
   return {
+    subnets: ranges?.flatMap(({ Subnet }) => subnetSchema.safeParse(Subnet).data ?? []) ?? [],
     isInternal: network?.Internal === true,
     isOnHost:
       network?.Driver === "bridge" &&
@@ -226,7 +230,7 @@ function toHealth(status: string, checked: string | undefined): Container["healt
 
 /**
  * @param owner the container whose network namespace this container uses
- * @param kinds the container's networks, by id
+ * @param kinds the container's networks, by name
  */
 export function toContainer(
   { Id, Name, State, Config, HostConfig, NetworkSettings }: z.infer<typeof containerSchema>,
@@ -234,8 +238,7 @@ export function toContainer(
   owner?: z.infer<typeof containerSchema>,
   kinds: ReadonlyMap<string, NetworkKind> = new Map(),
 ): Container {
-  const kindOf = (id: string | null | undefined): NetworkKind =>
-    kinds.get(id ?? "") ?? toNetworkKind(undefined);
+  const kindOf = (network: string): NetworkKind => kinds.get(network) ?? toNetworkKind(undefined);
   const endpoint = NetworkSettings.Networks?.[NETWORK_NAME];
   const state = toContainerState(State.Status);
   const graceSeconds = Config.StopTimeout ?? DEFAULT_GRACE_SECONDS;
@@ -259,7 +262,7 @@ export function toContainer(
         name: network,
         address: (state === "running" && other?.IPAddress) || "",
         aliases: toLowerCase(other?.Aliases ?? []),
-        ...kindOf(other?.NetworkID),
+        ...kindOf(network),
       })),
     sharesBridgeAddress:
       state === "running" && owner?.NetworkSettings.Networks?.[NETWORK_NAME] !== undefined,
@@ -303,12 +306,12 @@ function otherAddressKinds({
 /** Source: moby, `Endpoint.Less`. */
 function primaryAddressOf(
   { Networks }: z.infer<typeof networkSettings>,
-  kindOf: (id: string | null | undefined) => NetworkKind,
+  kindOf: (network: string) => NetworkKind,
 ): string {
   const ranked = Object.entries(Networks ?? {}).sort(
     ([name, a], [otherName, b]) =>
       (b?.GwPriority ?? 0) - (a?.GwPriority ?? 0) ||
-      Number(kindOf(a?.NetworkID).isInternal) - Number(kindOf(b?.NetworkID).isInternal) ||
+      Number(kindOf(name).isInternal) - Number(kindOf(otherName).isInternal) ||
       Number(!a?.IPv6Gateway) - Number(!b?.IPv6Gateway) ||
       (name < otherName ? -1 : 1),
   );

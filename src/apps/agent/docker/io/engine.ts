@@ -216,13 +216,16 @@ export class DockerEngine {
   }: z.infer<typeof containerSchema>): Promise<Map<string, NetworkKind>> {
     const { [NETWORK_NAME]: mesh, ...others } = NetworkSettings.Networks ?? {};
     const kinds = new Map<string, NetworkKind>();
-    for (const id of mesh ? Object.values(others).flatMap((one) => one?.NetworkID || []) : []) {
+    for (const [name, endpoint] of mesh ? Object.entries(others) : []) {
+      // Before its first start, a container knows its networks only by name, and a name can pass to another network.
+      const id = endpoint?.NetworkID ?? "";
+      const path = `/networks/${id || encodeURIComponent(name)}`;
       const kind =
         this.#networks.get(id) ??
-        (await this.#read(`/networks/${id}`, networkSchema).then(toNetworkKind, () => undefined));
+        (await this.#read(path, networkSchema).then(toNetworkKind, () => undefined));
       if (kind === undefined) continue;
-      this.#networks.set(id, kind);
-      kinds.set(id, kind);
+      if (id !== "") this.#networks.set(id, kind);
+      kinds.set(name, kind);
     }
     return kinds;
   }

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
@@ -27,6 +28,11 @@ export const runNetworkTool: NetworkTool = (program, args, input) =>
     (why) =>
       `--docker cannot set its network rules (${why}). It needs the programs nft and ip, root with NET_ADMIN, and the host's network`,
   );
+
+/** Lists the host's ends of the containers' interfaces. Unlike /sys, this file follows the reader's network namespace. */
+export function containerInterfaces(): string[] {
+  return readFileSync("/proc/self/net/dev", "utf8").match(/(?<=^ *)veth\w+(?=:)/gm) ?? [];
+}
 
 /** The route and the nftables rules that lead the containers' calls to the agent. */
 export class HostNetwork {
