@@ -104,9 +104,21 @@ class Trial {
     await this.#checkDuring("a restart of the agent", async () => {
       await site.stopAgent("SIGTERM");
       await this.#check("while the agent is stopped", false);
+      await this.#checkNeighbour("while the agent is stopped");
+      await site.restartApplication();
+      await this.#learnDirectWays();
+      await this.#check("after a start of the application without the agent", false);
       await site.startAgent(true);
     });
     await this.#checkSettled("after a restart of the agent");
+    if (site.boot !== undefined) {
+      await site.stopAgent("SIGKILL");
+      await site.boot();
+      await this.#learnDirectWays();
+      await this.#check("during a boot", false);
+      await site.startAgent(true);
+      await this.#checkSettled("after a boot");
+    }
     await this.#checkDuring("a restart of the application", () => site.restartApplication());
     await this.#checkSettled("after a restart of the application");
 
@@ -143,6 +155,7 @@ class Trial {
 
   async #checkSettled(phase: string): Promise<void> {
     await this.#learnWays();
+    await this.#checkNeighbour(phase);
     const claims = await this.#claims();
     const allowed = await this.#check(phase, true);
     for (const [claim] of Object.entries(CLAIMS)) {
@@ -151,6 +164,11 @@ class Trial {
       if (allowed === 0 && !claims.includes(claim))
         this.#findings.problems.push(`${where} does not call the service closed`);
     }
+  }
+
+  async #checkNeighbour(phase: string): Promise<void> {
+    if ((await this.#site.reachesNeighbour?.()) === false)
+      this.#findings.wronglyRefused.push(`${this.#name}, ${phase}: a program outside the mesh`);
   }
 
   /** Keeps trying the ways that skip the agent, because a gap during a change could be short. */
@@ -232,9 +250,14 @@ class Trial {
       PATIENCE,
     );
     this.#meshWays = this.#callers.ways(String(inbound));
+    await this.#learnDirectWays();
+    await this.#waitForService();
+  }
+
+  /** A restarted application can have other addresses. */
+  async #learnDirectWays(): Promise<void> {
     this.#directWays = await this.#site.directWays();
     this.#localWays = await this.#site.localWays();
-    await this.#waitForService();
   }
 
   /** Callers eject an instance that was away, and take it back only after a trial. */

@@ -17,7 +17,7 @@ services:
   orders:
     <<: *member
     labels: { weir.mesh/service: orders, weir.mesh/port: "8080,auto" }
-    ports: ["18080:8080"]
+    ports: ["18080:8080", "18100-18199:8080"]
   web:
     <<: *member
     labels: { weir.mesh/service: web, weir.mesh/port: none }

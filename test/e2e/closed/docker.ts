@@ -11,6 +11,11 @@ const WEIR = "docker compose -f weir-secure.yaml";
 
 const FETCH = `node -e 'fetch(process.argv[1], { signal: AbortSignal.timeout(1000 * process.argv[2]) }).finally(() => process.exit())'`;
 
+const WGET = "wget -q -Y off -T 30 -t 1 -O -";
+
+const DELETE_RULES =
+  "for family in inet bridge; do nft delete table $family weir_ports_docker || true; done";
+
 /** The service runs in a container that also has its project's network and a published port. */
 export async function prepareDocker(): Promise<Site> {
   const { second: callers, docker: destination, example } = await prepareHosts();
@@ -18,14 +23,16 @@ export async function prepareDocker(): Promise<Site> {
   fixture.defer(() => example.run(`${WEIR} down --volumes; docker network rm -f weir-mesh`));
   fixture.defer(async () => {
     await destination.run(`${COMPOSE} down -t 0`);
-    await destination.run(
-      "for family in inet bridge; do nft delete table $family weir_ports_docker || true; done",
-    );
+    await destination.run(DELETE_RULES);
   });
-  const addressOf = (network: string, field = "IPAddress"): Promise<string> =>
+  const addressOf = (network: string, field = "IPAddress", name = "orders"): Promise<string> =>
     destination.run(
-      `docker inspect -f '{{(index .NetworkSettings.Networks "${network}").${field}}}' weir-closed-orders-1`,
+      `docker inspect -f '{{(index .NetworkSettings.Networks "${network}").${field}}}' weir-closed-${name}-1`,
     );
+  const chosenPort = async (): Promise<string | undefined> =>
+    (await destination.run("docker port weir-closed-orders-1 8080")).match(
+      /(?<=:)(?!18080)\d+$/m,
+    )?.[0];
   const site: Site = {
     callers,
     destination,
@@ -42,6 +49,7 @@ export async function prepareDocker(): Promise<Site> {
       curlWay("published port", false, "http://10.86.0.1:18080/"),
       curlWay("published port, forged caller", false, "http://10.86.0.1:18080/", FORGED),
       curlWay("published port over IPv6", false, "http://[fd86::1]:18080/"),
+      curlWay("a port that Docker has chosen", false, `http://10.86.0.1:${await chosenPort()}/`),
       curlWay(
         "routed to the project's network",
         false,
@@ -54,6 +62,7 @@ export async function prepareDocker(): Promise<Site> {
         "the project's network": `${await addressOf("weir-closed_default")}:8080`,
         "the project's network over IPv6": `[${await addressOf("weir-closed_default", "GlobalIPv6Address")}]:8080`,
         "the published port": "10.86.0.1:18080",
+        "a port that Docker has chosen": `10.86.0.1:${await chosenPort()}`,
         "the published port at its network's gateway": "10.85.0.1:18080",
       };
       const through = {
@@ -82,7 +91,7 @@ export async function prepareDocker(): Promise<Site> {
     },
     arrived: async () =>
       JSON.parse(
-        await destination.run(`curl -sf http://${await addressOf("weir-mesh")}:8080/arrived`),
+        await destination.run(`docker exec weir-closed-orders-1 ${WGET} 127.0.0.1:8080/arrived`),
       ),
     stopAgent: async (signal) =>
       void (await example.run(signal === "SIGKILL" ? `${WEIR} kill agent` : `${WEIR} stop agent`)),
@@ -93,8 +102,26 @@ export async function prepareDocker(): Promise<Site> {
       );
     },
     async restartApplication() {
-      await destination.run(`${COMPOSE} up -d --force-recreate orders`);
+      // Docker gives out the lowest free address, so the service and the outsider exchange theirs.
+      const [own, other] = await Promise.all(
+        ["orders", "outsider"].map((name) => addressOf("weir-closed_default", "IPAddress", name)),
+      );
+      const order = String(own) < String(other) ? "outsider orders" : "orders outsider";
+      await destination.run(
+        `${COMPOSE} rm -sf ${order}; for name in ${order}; do ${COMPOSE} up -d $name; done`,
+      );
       await waitUntil("the application listens", site.arrived, PATIENCE);
+    },
+    async boot() {
+      await destination.run(DELETE_RULES);
+      await site.restartApplication();
+      // Docker's API opens only after a boot has started all containers.
+      await example.run(`! ${WEIR} run --rm -e DOCKER_HOST=unix:///closed agent`);
+    },
+    async reachesNeighbour() {
+      const address = await addressOf("weir-closed_default", "IPAddress", "outsider");
+      const call = destination.start(`docker exec weir-closed-web-1 ${WGET} ${address}:8080`);
+      return (await call.exited) === 0;
     },
   };
   return site;

@@ -27,6 +27,10 @@ export interface Site {
   /** @param closesPorts whether the agent may change the firewall */
   startAgent(closesPorts: boolean): Promise<void>;
   restartApplication(): Promise<void>;
+  /** Loses the kernel's rules and restarts the application, as a reboot does. The agent gets no further than its first steps. */
+  boot?(): Promise<void>;
+  /** Whether another program beside the service, on the same port number, can be reached. */
+  reachesNeighbour?(): Promise<boolean>;
 }
 
 /** A firewall may drop a refused request silently. A permitted one gets the time that a busy machine needs. */
