@@ -19,6 +19,7 @@ import { runNatsOutageTest } from "./cluster/nats-outage.ts";
 import { runPartitionTest } from "./cluster/partition.ts";
 import { runRebalanceTest } from "./cluster/rebalance.ts";
 import { runReplicaFaultTest } from "./cluster/replicas.ts";
+import { runComposeTest } from "./compose/compose.ts";
 import { runComposeStacks } from "./compose-stacks/compose-stacks.ts";
 import { runDashboardTest } from "./dashboard/dashboard.ts";
 import { runDeployTest } from "./deploy/deploy.ts";
@@ -68,6 +69,7 @@ const RUNS: Readonly<
   deploy: runDeployTest,
   docker: (_, say) => runDockerTest(say),
   closed: ({ only }, say) => runClosedTest(only, say),
+  compose: runComposeTest,
   "compose-stacks": ({ only }, say) => runComposeStacks(only, say),
   kill: runKillTest,
   headless: runControlPlaneOutage,
@@ -127,7 +129,7 @@ const RUNS: Readonly<
   mirrors: ({ only }, say) => runMirrorsScenario(only, say),
 };
 
-const USAGE = `usage: npm run e2e -- ${Object.keys(RUNS).join("|")} [--json] [--small] [--seed N] [--own-nats] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`;
+const USAGE = `usage: npm run e2e -- ${Object.keys(RUNS).join("|")} [--json] [--small] [--seed N] [--own-nats] [--only SUITE] [--keep] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`;
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
@@ -138,6 +140,7 @@ async function main(): Promise<number> {
       seed: { type: "string", default: "1" },
       "own-nats": { type: "boolean", default: false },
       only: { type: "string" },
+      keep: { type: "boolean", default: false },
       rps: { type: "string" },
       instances: { type: "string" },
       workers: { type: "string", default: "1" },
@@ -155,6 +158,7 @@ async function main(): Promise<number> {
   const scale = {
     ...base,
     only: values.only,
+    keepsContainers: values.keep,
     workers: Number(values.workers),
     requestsPerSecond: Number(values.rps ?? base.requestsPerSecond),
     instances: Number(values.instances ?? base.instances),

@@ -5,7 +5,7 @@ import { DOCKER_ENGINE, programs, ROOT } from "./needs.ts";
 const COMPOSE_PATH =
   '{{range .ClientInfo.Plugins}}{{if eq .Name "compose"}}{{.Path}}{{end}}{{end}}';
 
-testRun("compose:test", [DOCKER_ENGINE]);
+testRun("e2e compose", [DOCKER_ENGINE]);
 
 testRun("e2e docker", [ROOT, DOCKER_ENGINE, ...programs("ip", "nft")]);
 

@@ -1,17 +1,15 @@
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { isDeepStrictEqual } from "node:util";
 import { WebSocketServer } from "ws";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { type RoutedRequestOptions, sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
+import { createCheckRecorder } from "../harness/checks.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { Registrar } from "../harness/registrar.ts";
 import type { Program, Stage } from "../harness/stage.ts";
 import { applyRoutes } from "../routes/versions.ts";
-
-const PATIENCE_MS = 60_000;
 
 export type AccessTestSite = Awaited<ReturnType<typeof startAccessTestSite>>;
 
@@ -66,23 +64,4 @@ async function startGateway(stage: Stage, controlPlane: string) {
     await start();
   };
   return { address, restart };
-}
-
-/** Counts checks, and collects those that fail. */
-export function createCheckRecorder(stage: Stage) {
-  const result = { checks: 0, wrong: [] as string[] };
-  const check = (what: string, got: unknown, expected: unknown): void => {
-    const isRight = isDeepStrictEqual(got, expected);
-    result.checks += 1;
-    if (!isRight)
-      result.wrong.push(`${what}: ${JSON.stringify(got)}, not ${JSON.stringify(expected)}`);
-    stage.note(`${isRight ? "right" : "WRONG"}: ${what}`);
-  };
-  /** Polls until the value matches, for results that depend on a download or a timeout. */
-  const checkSoon = async (what: string, get: () => Promise<unknown>, expected: unknown) => {
-    const isSo = async () => isDeepStrictEqual(await get(), expected);
-    await waitUntil(what, isSo, { timeoutMs: PATIENCE_MS }).catch(() => undefined);
-    check(what, await get(), expected);
-  };
-  return { result, check, checkSoon };
 }

@@ -3,19 +3,17 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ACME_ORDER_STEPS, BoulderMock } from "../../support/identity/boulder-mock.ts";
 import { sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
+import { type CheckRecorder, createCheckRecorder } from "../harness/checks.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
 import { applyRoutes } from "../routes/versions.ts";
-import { createCheckRecorder } from "./entry-checks-site.ts";
 import { startPebble } from "./pebble.ts";
 import { STEP_TIMEOUT_MS, startGateway, type TestGateway } from "./site.ts";
 
 const [SHOP, BLOG] = ["shop.example.com", "blog.example.com"];
 
-type Verdicts = ReturnType<typeof createCheckRecorder>;
-
 /** Checks that a gateway without an email address obtains Pebble certificates before and after a restart. */
-export async function checkPebbleOrders(stage: Stage): Promise<Verdicts["result"]> {
+export async function checkPebbleOrders(stage: Stage): Promise<CheckRecorder["result"]> {
   const { check, result } = createCheckRecorder(stage);
   const httpPort = await freePort();
   const pebble = await startPebble(stage, httpPort, 3_600, "single-pebble");
@@ -34,7 +32,7 @@ export async function checkPebbleOrders(stage: Stage): Promise<Verdicts["result"
 }
 
 /** For each step of an ACME order, kills a gateway after the CA has acted and before the response arrives. */
-export async function checkAcmeCrashes(stage: Stage): Promise<Verdicts["result"]> {
+export async function checkAcmeCrashes(stage: Stage): Promise<CheckRecorder["result"]> {
   const { check, result } = createCheckRecorder(stage);
   const address = await startServer(stage, "crash-server");
   const applyToAll = (route: object): Promise<unknown> =>
@@ -51,7 +49,7 @@ async function prepareCrash(
   stage: Stage,
   address: string,
   step: string,
-  check: Verdicts["check"],
+  check: CheckRecorder["check"],
 ): Promise<() => Promise<void>> {
   const mock = await BoulderMock.start(stage.directory, `boulder-${step}`);
   stage.onClose(() => mock.stop());

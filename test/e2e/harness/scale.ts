@@ -53,6 +53,8 @@ export interface RunScale {
   readonly workers?: number;
   /** The only suite or part to run. Default: all. */
   readonly only?: string | undefined;
+  /** Whether the `compose` run leaves its containers running. */
+  readonly keepsContainers?: boolean;
   /** Options of the `upgrade` run. `checkout` is used instead of the previous release from the git history. */
   readonly upgrade?: { readonly checkout: string | undefined; readonly agentsFirst: boolean };
 }
