@@ -183,6 +183,7 @@ export interface RegistryService {
   ): Promise<ServiceState>;
   /** Whether the registration is visible to the clients of all replicas. */
   isAnnounced(record: InstanceRecord): boolean;
+  isInMaintenance(record: InstanceRecord): boolean;
   /** Milliseconds until the lease ends; negative while expiry is frozen. */
   leaseRemainingMs(record: InstanceRecord): number;
   /** Returns the weight that clients receive for an endpoint. The caller must already be authorised to see the endpoint. */

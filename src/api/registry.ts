@@ -88,6 +88,7 @@ export const INSTANCE_VIEW_CODEC = message<wire.InstanceView>()({
   registeredAt: wallMillis,
   serviceDefaults,
   unannounced: flag,
+  inMaintenance: flag,
 });
 
 export interface ServiceSummary {

@@ -2,7 +2,7 @@ import type { MaintenanceTarget } from "../gen/weir/v1/maintenance.ts";
 import { formatCountOf } from "../shared/core/counted.ts";
 import { formatDuration } from "../shared/core/duration-text.ts";
 import { quoteUntrusted } from "../shared/core/text.ts";
-import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
+import type { MeshFacts } from "./facts.ts";
 import { type DiagnosisRule, weirCommand } from "./rule.ts";
 import { cliServiceName } from "./service-name.ts";
 
@@ -13,22 +13,6 @@ const FORGOTTEN_AFTER_MS = 86_400_000;
 export function maintenanceTargetText(target: MaintenanceTarget | undefined): string {
   const { machine = "", namespace = "", service = "", instanceId } = target ?? {};
   return machine || `${cliServiceName({ namespace, name: service })} ${instanceId}`;
-}
-
-/** A replica lists its maintenance anew at each access. */
-const namesInMaintenance = new WeakMap<MeshFacts, ReadonlySet<string>>();
-
-export function isInMaintenance(
-  facts: MeshFacts,
-  { namespace, name }: ServiceFacts,
-  { instance, isDraining }: InstanceFacts,
-): boolean {
-  if (!isDraining) return false;
-  const names = namesInMaintenance.getOrInsertComputed(
-    facts,
-    () => new Set(facts.maintenance?.flatMap(({ instances }) => instances)),
-  );
-  return names.has(`${namespace}/${name}/${instance.id}`);
 }
 
 /** Returns the command that returns a draining instance to service. */

@@ -6,7 +6,7 @@ import type { ServiceDefaults } from "../shared/core/instance.ts";
 import { KUBE_POD_KEY } from "../shared/core/kubernetes-metadata.ts";
 import { describeHealthCheck, findInstanceReport } from "../shared/core/status-report.ts";
 import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
-import { isInMaintenance, returnCommand } from "./maintenance-rules.ts";
+import { returnCommand } from "./maintenance-rules.ts";
 import { newInstanceFix } from "./new-instance-fix.ts";
 import { kubectlCommandFor } from "./pods.ts";
 import {
@@ -19,9 +19,9 @@ import {
 import { cliServiceName } from "./service-name.ts";
 
 /** Returns the instances to which agents may send requests, at least as a last resort. */
-function usableInstancesOf(service: ServiceFacts, facts: MeshFacts): InstanceFacts[] {
+function usableInstancesOf(service: ServiceFacts): InstanceFacts[] {
   return (service.instances ?? []).filter(
-    (one) => one.state !== "unhealthy" && !isInMaintenance(facts, service, one),
+    (one) => one.state !== "unhealthy" && !one.isInMaintenance,
   );
 }
 
@@ -71,7 +71,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     alarm: { forMs: 30_000, isPaused: ({ server }) => server?.isSettled === false },
     find: ifReplicaIsComplete(
       perServiceCheck((service, facts) => {
-        if (!isDown(service, facts)) return [];
+        if (!isDown(service)) return [];
         const { instances = [] } = service;
         const list = weirCommand(facts, `endpoints ${cliServiceName(service)}`);
         if (instances.length === 0)
@@ -81,7 +81,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
               fix: list,
             },
           ];
-        const resting = instances.filter((one) => isInMaintenance(facts, service, one));
+        const resting = instances.filter((one) => one.isInMaintenance);
         if (resting.length > 0)
           return [
             {
@@ -133,7 +133,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
       "All instances of a service have stopped sending heartbeats, and remain listed only because lease expiry is frozen",
     why: "The instances still receive requests, although they may all have stopped.",
     find: ofInstances((service, facts) => {
-      const usable = usableInstancesOf(service, facts);
+      const usable = usableInstancesOf(service);
       const isWrong = usable.length > 0 && usable.every(({ state }) => state === "suspect");
       return when(isWrong, () => ({
         what: `The service has ${formatCountOf(usable.length, "instance")} and none is sending heartbeats: ${abbreviateList(instanceIdsOf(usable))}.`,
@@ -147,7 +147,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     title: "All usable instances of a service are draining",
     why: "The service has no other instance, so the drains cannot complete. Agents still use the draining instances unless they are in maintenance, and clients of other registries find none.",
     find: ofInstances((service, facts) => {
-      const usable = usableInstancesOf(service, facts);
+      const usable = usableInstancesOf(service);
       const isWrong = usable.length > 0 && usable.every(({ isDraining }) => isDraining);
       return when(isWrong, () => ({
         what: `Every usable instance is draining: ${abbreviateList(instanceIdsOf(usable))}.`,
@@ -212,7 +212,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     title: "Only backup instances (priority above 0) of a service are usable",
     why: "The backup instances serve all requests, because no primary instance is available.",
     find: ofInstances((service, facts) => {
-      const usable = usableInstancesOf(service, facts);
+      const usable = usableInstancesOf(service);
       const lowest = Math.min(...usable.map(({ instance }) => instance.priority));
       return when(usable.length > 0 && lowest > 0, () => ({
         what: `The lowest priority number among ${formatCountOf(usable.length, "instance")} is ${lowest}. Primary instances have priority 0.`,
@@ -226,7 +226,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     title: "All usable instances of a service have weight 0",
     why: "Weight 0 normally stops new requests to an instance. When all instances have weight 0, agents ignore the weights and keep sending requests.",
     find: ofInstances((service, facts) => {
-      const usable = usableInstancesOf(service, facts);
+      const usable = usableInstancesOf(service);
       const isWrong =
         usable.length > 0 && usable.every(({ effectiveWeight }) => effectiveWeight === 0);
       return when(isWrong, () => ({
@@ -241,12 +241,12 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
  * Whether a service has no usable instance. A service without instances is down only if clients call it. For alarms,
  * only instance counts are used, which avoids listing the instances of healthy services.
  */
-function isDown(service: ServiceFacts, facts: MeshFacts): boolean {
+function isDown(service: ServiceFacts): boolean {
   const { measured, instanceCount } = service;
   if (measured !== undefined)
     return measured.usableCount === 0 && (instanceCount > 0 || measured.hasFailingCallers);
   const { instances = [] } = service;
-  return instances.length > 0 && usableInstancesOf(service, facts).length === 0;
+  return instances.length > 0 && usableInstancesOf(service).length === 0;
 }
 
 /** Whether an instance has missed two of its three lease renewals. */

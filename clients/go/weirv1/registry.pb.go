@@ -2398,7 +2398,9 @@ type InstanceView struct {
 	ServiceDefaults *ServiceDefaults `protobuf:"bytes,9,opt,name=service_defaults,json=serviceDefaults,proto3" json:"service_defaults,omitempty"`
 	// True if the instance registered at this replica and other replicas have not yet confirmed the registration. Clients
 	// of those replicas may not see the instance yet.
-	Unannounced   bool `protobuf:"varint,10,opt,name=unannounced,proto3" json:"unannounced,omitempty"`
+	Unannounced bool `protobuf:"varint,10,opt,name=unannounced,proto3" json:"unannounced,omitempty"`
+	// Whether agents receive the instance with `Endpoint.in_maintenance`, and therefore never select it.
+	InMaintenance bool `protobuf:"varint,11,opt,name=in_maintenance,json=inMaintenance,proto3" json:"in_maintenance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2499,6 +2501,13 @@ func (x *InstanceView) GetServiceDefaults() *ServiceDefaults {
 func (x *InstanceView) GetUnannounced() bool {
 	if x != nil {
 		return x.Unannounced
+	}
+	return false
+}
+
+func (x *InstanceView) GetInMaintenance() bool {
+	if x != nil {
+		return x.InMaintenance
 	}
 	return false
 }
@@ -2715,7 +2724,7 @@ const file_weir_v1_registry_proto_rawDesc = "" +
 	"page_token\x18\x05 \x01(\tR\tpageToken\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xea\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x04\n" +
 	"\fInstanceView\x12-\n" +
 	"\binstance\x18\x01 \x01(\v2\x11.weir.v1.InstanceR\binstance\x12,\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x16.weir.v1.EndpointStateR\x05state\x12)\n" +
@@ -2728,7 +2737,8 @@ const file_weir_v1_registry_proto_rawDesc = "" +
 	"\rregistered_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\fregisteredAt\x12C\n" +
 	"\x10service_defaults\x18\t \x01(\v2\x18.weir.v1.ServiceDefaultsR\x0fserviceDefaults\x12 \n" +
 	"\vunannounced\x18\n" +
-	" \x01(\bR\vunannounced\"t\n" +
+	" \x01(\bR\vunannounced\x12%\n" +
+	"\x0ein_maintenance\x18\v \x01(\bR\rinMaintenance\"t\n" +
 	"\x15ListInstancesResponse\x123\n" +
 	"\tinstances\x18\x01 \x03(\v2\x15.weir.v1.InstanceViewR\tinstances\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken*\x98\x01\n" +

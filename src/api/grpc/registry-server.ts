@@ -121,6 +121,7 @@ function viewToWire(record: InstanceRecord, registry: RegistryService): Instance
     state: endpointStateToWire(record.endpoint.state),
     effectiveWeight: registry.weightOf(record.service.key, record.endpoint).weight,
     draining: record.isDraining,
+    inMaintenance: registry.isInMaintenance(record),
     operatorRevision: BigInt(record.operatorRevision),
     leaseRemaining: msToDuration(registry.leaseRemainingMs(record)),
     sessionId: record.group.sessionId,

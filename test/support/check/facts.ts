@@ -146,6 +146,7 @@ export function anInstanceListing(
     state: state ?? "healthy",
     effectiveWeight: effectiveWeight ?? instance.weight,
     isDraining: isDraining ?? false,
+    isInMaintenance: of.isInMaintenance ?? false,
     leaseRemainingMs: leaseRemainingMs ?? 12_000,
     sessionId: "s",
     registeredAtMs: CHECK_TIME_MS,

@@ -375,7 +375,7 @@ class ListInstancesRequest(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class InstanceView(_message.Message):
-    __slots__ = ("instance", "state", "effective_weight", "draining", "operator_revision", "lease_remaining", "session_id", "registered_at", "service_defaults", "unannounced")
+    __slots__ = ("instance", "state", "effective_weight", "draining", "operator_revision", "lease_remaining", "session_id", "registered_at", "service_defaults", "unannounced", "in_maintenance")
     INSTANCE_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     EFFECTIVE_WEIGHT_FIELD_NUMBER: _ClassVar[int]
@@ -386,6 +386,7 @@ class InstanceView(_message.Message):
     REGISTERED_AT_FIELD_NUMBER: _ClassVar[int]
     SERVICE_DEFAULTS_FIELD_NUMBER: _ClassVar[int]
     UNANNOUNCED_FIELD_NUMBER: _ClassVar[int]
+    IN_MAINTENANCE_FIELD_NUMBER: _ClassVar[int]
     instance: _types_pb2.Instance
     state: _types_pb2.EndpointState
     effective_weight: int
@@ -396,7 +397,8 @@ class InstanceView(_message.Message):
     registered_at: _timestamp_pb2.Timestamp
     service_defaults: _types_pb2.ServiceDefaults
     unannounced: bool
-    def __init__(self, instance: _Optional[_Union[_types_pb2.Instance, _Mapping]] = ..., state: _Optional[_Union[_types_pb2.EndpointState, str]] = ..., effective_weight: _Optional[int] = ..., draining: bool = ..., operator_revision: _Optional[int] = ..., lease_remaining: _Optional[_Union[_duration_pb2.Duration, _Mapping]] = ..., session_id: _Optional[str] = ..., registered_at: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., service_defaults: _Optional[_Union[_types_pb2.ServiceDefaults, _Mapping]] = ..., unannounced: bool = ...) -> None: ...
+    in_maintenance: bool
+    def __init__(self, instance: _Optional[_Union[_types_pb2.Instance, _Mapping]] = ..., state: _Optional[_Union[_types_pb2.EndpointState, str]] = ..., effective_weight: _Optional[int] = ..., draining: bool = ..., operator_revision: _Optional[int] = ..., lease_remaining: _Optional[_Union[_duration_pb2.Duration, _Mapping]] = ..., session_id: _Optional[str] = ..., registered_at: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., service_defaults: _Optional[_Union[_types_pb2.ServiceDefaults, _Mapping]] = ..., unannounced: bool = ..., in_maintenance: bool = ...) -> None: ...
 
 class ListInstancesResponse(_message.Message):
     __slots__ = ("instances", "next_page_token")

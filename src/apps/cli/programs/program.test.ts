@@ -32,6 +32,7 @@ const LISTING: InstanceListing = {
   state: "healthy",
   effectiveWeight: 100,
   isDraining: false,
+  isInMaintenance: false,
   leaseRemainingMs: 12_345,
   sessionId: "",
   registeredAtMs: 1_700_000_000_000,

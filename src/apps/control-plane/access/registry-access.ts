@@ -40,6 +40,7 @@ export class RegistryAccess implements RegistryService {
   readonly knowledge: ReplicaKnowledge;
   readonly reading: RegistryService["reading"];
   readonly isPassive: RegistryService["isPassive"];
+  readonly isInMaintenance: RegistryService["isInMaintenance"];
   readonly maintenance: MaintenanceAccess;
   readonly #guard: Guard;
   readonly #replica: RegistryReplica;
@@ -59,7 +60,7 @@ export class RegistryAccess implements RegistryService {
       servedLists: ServedLists;
     },
   ) {
-    const { weights, regions, servedLists } = parts;
+    const { weights, regions, servedLists, maintenanceRecords } = parts;
     this.maintenance = new MaintenanceAccess(guard, parts);
     this.reading = (reader, target) => {
       const key = (target.includes("/") ? target : `${target}/*`) as ServiceKey;
@@ -68,6 +69,8 @@ export class RegistryAccess implements RegistryService {
         : () => undefined;
     };
     this.isPassive = (reader) => servedLists.isPassive(reader);
+    this.isInMaintenance = ({ service, endpoint }) =>
+      maintenanceRecords.isInMaintenance(service.key, endpoint);
     this.#imports = regions.imports;
     this.#weights = weights;
     this.replicaId = replica.replicaId;

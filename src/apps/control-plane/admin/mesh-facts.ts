@@ -94,7 +94,7 @@ export function collectMeshFacts(
 }
 
 function serviceFacts(
-  { replica, discovery, traffic, weights, rights }: MeshFactsSource,
+  { replica, discovery, traffic, weights, rights, maintenanceRecords }: MeshFactsSource,
   { key, namespace, name, defaults, records, states, hasConflictingDefaults }: RegisteredService,
   measured: ServiceMeasurements | undefined,
 ): OwnServiceFacts {
@@ -120,6 +120,7 @@ function serviceFacts(
         state: record.endpoint.state,
         effectiveWeight: weights.explain(key, record.endpoint).weight,
         isDraining: record.isDraining,
+        isInMaintenance: maintenanceRecords.isInMaintenance(key, record.endpoint),
         leaseRemainingMs: replica.leaseRemainingMs(record),
         defaults: record.defaults,
       }));

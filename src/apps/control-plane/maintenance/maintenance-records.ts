@@ -70,10 +70,7 @@ export class MaintenanceRecords implements RegistryObserver {
     registry.records.maintenanceOf = (service, instance) =>
       this.covering(service, instance).length > 0 ? this.#revision : undefined;
     discovery.markMaintenance = (service, endpoint) =>
-      withMaintenance(
-        endpoint,
-        endpoint.state === "draining" && this.#isInMaintenance(service, endpoint),
-      );
+      withMaintenance(endpoint, this.isInMaintenance(service, endpoint));
     registry.observe(this);
   }
 
@@ -101,7 +98,7 @@ export class MaintenanceRecords implements RegistryObserver {
       // An instance that was drained before has no change in the registry.
       const { service, id, endpoint } = record;
       const isMarked = discovery.find(service.key)?.get(id)?.isInMaintenance === true;
-      if (isMarked !== this.#isInMaintenance(service.key, endpoint))
+      if (isMarked !== this.isInMaintenance(service.key, endpoint))
         discovery.republish(service.key, endpoint);
     }
     this.publish();
@@ -189,13 +186,15 @@ export class MaintenanceRecords implements RegistryObserver {
     }
   }
 
-  #isInMaintenance(service: ServiceKey, draining: Endpoint): boolean {
-    if (this.covering(service, draining).length > 0) return true;
-    if (decodeEurekaNative(draining.native).overrideRevision === draining.operatorRevision)
+  /** Whether agents must never select a registered endpoint. A record is only one of the causes. */
+  isInMaintenance(service: ServiceKey, endpoint: Endpoint): boolean {
+    if (endpoint.state !== "draining") return false;
+    if (this.covering(service, endpoint).length > 0) return true;
+    if (decodeEurekaNative(endpoint.native).overrideRevision === endpoint.operatorRevision)
       return true;
     // A peer's decision may arrive before its record, and Consul's maintenance has no record if it began without a quorum.
-    const record = this.#options.registry.records.services.get(service)?.records.get(draining.id);
-    const consul = decodeConsulNative(draining.native);
+    const record = this.#options.registry.records.services.get(service)?.records.get(endpoint.id);
+    const consul = decodeConsulNative(endpoint.native);
     const reason = consul?.maintenance ?? consul?.nodeMaintenance;
     return (record?.process.decision.maintenanceRevision ?? reason) !== undefined;
   }

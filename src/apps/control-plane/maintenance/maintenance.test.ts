@@ -9,8 +9,10 @@ import { aCaller, aSecuredControlPlane } from "../../../../test/support/identity
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import { MemoryStore } from "../../../../test/support/registry/memory-store.ts";
 import type { MaintenanceRequest } from "../../../api/maintenance-service.ts";
+import { SERVICE_RULES } from "../../../diagnosis/service-rules.ts";
 import { endpointListOf, listEntryOf } from "../../../discovery/core/endpoint-list.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
+import { collectMeshFacts } from "../admin/mesh-facts.ts";
 import { eurekaApi } from "../compat/eureka/eureka-api.ts";
 import type { ControlPlane } from "../start.ts";
 
@@ -60,6 +62,20 @@ function simpleList({ discovery }: ControlPlane, service: string): string[] {
   const { endpoints, backups } = endpointListOf(all.map(listEntryOf));
   return [...endpoints, ...backups].map(({ id }) => id);
 }
+
+/** Returns the findings about missing or draining endpoints. */
+function findings(plane: ControlPlane): string[] {
+  const facts = collectMeshFacts(plane, undefined);
+  const found = SERVICE_RULES.filter(({ find }) => find(facts, 10)?.length);
+  return found.map(({ id }) => id).filter((id) => id.includes("endpoint"));
+}
+
+test("the maintenance of more instances than a record lists is an outage", async () => {
+  const { plane } = mesh();
+  for (let i = 0; i < 100; i++) register(plane, `more-${i}`, MACHINE);
+  await start(plane, "10.0.0.0/24", { allowsEmpty: true });
+  expect(findings(plane)).toEqual(["service-without-endpoints"]);
+});
 
 test("an instance in maintenance is no last resort, even while it drains itself or after a restart", async () => {
   const store = new MemoryStore();
@@ -327,6 +343,7 @@ test("a Eureka override without a quorum is no last resort, and does not mark a 
   await enter();
   expect(await ask("PUT", "e/status", "value=OUT_OF_SERVICE")).toMatchObject({ status: 200 });
   expect(simpleList(plane, "web")).toEqual([]);
+  expect(findings(plane)).toEqual(["service-without-endpoints"]);
   await enter({ lastDirtyTimestamp: 5, metadata: { a: "b" } });
   expect([draining(plane), simpleList(plane, "web")]).toEqual([["e"], []]);
   clock.advance(1_500);
@@ -341,6 +358,7 @@ test("a Eureka override without a quorum is no last resort, and does not mark a 
     signal,
   );
   expect([draining(plane), simpleList(plane, "web")]).toEqual([["e"], ["e"]]);
+  expect(findings(plane)).toEqual(["last-endpoint-draining"]);
 });
 
 test("a Eureka override is listed as maintenance, and ends with a deregistration as in Eureka", async () => {

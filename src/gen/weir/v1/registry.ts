@@ -583,6 +583,8 @@ export interface InstanceView {
    * of those replicas may not see the instance yet.
    */
   unannounced: boolean;
+  /** Whether agents receive the instance with `Endpoint.in_maintenance`, and therefore never select it. */
+  inMaintenance: boolean;
 }
 
 /** The response of RegistryService.ListInstances. */
@@ -2824,6 +2826,7 @@ function createBaseInstanceView(): InstanceView {
     registeredAt: undefined,
     serviceDefaults: undefined,
     unannounced: false,
+    inMaintenance: false,
   };
 }
 
@@ -2861,6 +2864,9 @@ export const InstanceView: MessageFns<InstanceView> = {
     }
     if (message.unannounced !== false) {
       writer.uint32(80).bool(message.unannounced);
+    }
+    if (message.inMaintenance !== false) {
+      writer.uint32(88).bool(message.inMaintenance);
     }
     return writer;
   },
@@ -2956,6 +2962,14 @@ export const InstanceView: MessageFns<InstanceView> = {
             }
 
             message.unannounced = reader.bool();
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.inMaintenance = reader.bool();
             continue;
           }
         }
