@@ -132,6 +132,19 @@ test.each([
   },
 );
 
+test("a process that repeats its return keeps the id that a replica of 0.4.0 gave it", () => {
+  const [old, upgraded] = [new Replica("old"), new Replica("upgraded")];
+  old.register(1, 1);
+  const startHlc = old.record?.firstRegisteredHlc ?? 0;
+  old.register(2, 2);
+  old.deregister(3);
+  const returnedId = `derived-r${startHlc.toString(36).padStart(11, "0")}9f86d081884c7d65`;
+  old.register(1, 4, {}, returnedId);
+  upgraded.hear(old);
+  expect(upgraded.register(1, 101, { firstRegisteredHlc: startHlc })).not.toBe("superseded");
+  expect(upgraded.record?.instance.registrationId).toBe(returnedId);
+});
+
 test("a lease token from the future is rejected by a replica that cannot verify its clock", () => {
   const claim = { firstRegisteredHlc: 1_024 * at(3_600).wallMs };
   expect(new Replica("one").register(1, 1, claim)).toBe("undated");

@@ -22,8 +22,12 @@ const DERIVED = "derived-";
  * Matches the id of a superseded process that registered again. The id holds the first registration time, because
  * replicas of every release preserve ids. The fixed width makes these ids sort by time. Three more characters tell apart
  * processes with the same time, such as two successors of a future-dated process. With a machine tag, an id has no room for more.
+ * The ids of 0.4.0 lack this fingerprint, and continue with a hexadecimal digit. A fingerprint never begins with one.
  */
-const RETURNED = /^derived-(r([0-9a-z]{11})[0-9a-z]{3})/;
+const RETURNED = /^derived-(r([0-9a-z]{11})(?:[g-z][0-9a-z]{2})?)/;
+
+const FIRST_FINGERPRINT = Number.parseInt("g00", 36);
+const FINGERPRINT_COUNT = 36 ** 3 - FIRST_FINGERPRINT;
 
 export interface RegistrationIdChoice {
   readonly registrationId: RegistrationId;
@@ -73,10 +77,7 @@ export function chooseRegistrationId(
   const mark = markFor(registrationId, startHlc);
   if (holder !== undefined) {
     // The process has already registered again, but the response to that attempt was lost.
-    if (
-      markInId(holder.registrationId) === mark &&
-      isSamePlace(holder.attachment.instance, instance)
-    )
+    if (hasMark(holder.registrationId, mark) && isSamePlace(holder.attachment.instance, instance))
       return { registrationId: holder.registrationId };
     const holderStartHlc = startInId(holder.registrationId) ?? holder.firstHlc;
     // A service's last instance is kept for a day after it dies, and must not block a live process for that long.
@@ -127,8 +128,15 @@ function markInId(registrationId: RegistrationId): string | undefined {
   return RETURNED.exec(registrationId)?.[1];
 }
 
+/** An id without a fingerprint matches by its time alone. */
+function hasMark(registrationId: RegistrationId, mark: string): boolean {
+  const own = markInId(registrationId);
+  return own !== undefined && mark.startsWith(own);
+}
+
 function markFor(registrationId: RegistrationId, startHlc: number): string {
-  const fingerprint = hash64(registrationId).toString(36).padStart(3, "0").slice(-3);
+  const offset = Number(hash64(registrationId) % BigInt(FINGERPRINT_COUNT));
+  const fingerprint = (FIRST_FINGERPRINT + offset).toString(36);
   return markInId(registrationId) ?? `r${startHlc.toString(36).padStart(11, "0")}${fingerprint}`;
 }
 
