@@ -6,19 +6,15 @@
 # Paths that start with docs/ refer to the manual in Weir's repository.
 groups:
   # Per-service metrics as callers see them, for long-term storage and your own alerts and dashboards. A request counts once,
-  # regardless of retries. The expressions after `or` count attempts, and are a fallback for replicas older than 0.2.
+  # regardless of retries.
   - name: weir-recorded
     rules:
       - record: service:weir_requests:rate5m
-        expr: |
-          sum by (cluster, service) (rate(weir_requests_total[5m]))
-          or sum by (cluster, service) (rate(weir_service_requests_total[5m]))
+        expr: sum by (cluster, service) (rate(weir_requests_total[5m]))
       - record: service:weir_request_failures:ratio_rate5m
         expr: |
-          (
-            sum by (cluster, service) (rate(weir_requests_total{outcome=~"server_error|no_response"}[5m]))
-            or sum by (cluster, service) (rate(weir_service_requests_total{code_class="failure"}[5m]))
-          ) / service:weir_requests:rate5m
+          sum by (cluster, service) (rate(weir_requests_total{outcome=~"server_error|no_response"}[5m]))
+          / service:weir_requests:rate5m
       - record: service:weir_request_refusals:ratio_rate5m
         expr: sum by (cluster, service) (rate(weir_requests_total{outcome="refused"}[5m])) / service:weir_requests:rate5m
       - record: service:weir_request_abandons:ratio_rate5m
@@ -141,22 +137,6 @@ groups:
         annotations:
           summary: "A local port for {{ $labels.service }} refuses connections although the service has healthy instances"
           description: "`weir check` names the agent, the port and the cause."
-
-      - alert: WeirServiceAlarm
-        # Covers older replicas, which export only the number of their alarms.
-        expr: max by (cluster, rule) (weir_alarms{rule=~"service-.*",severity="error"}) > 0 unless on (cluster, rule) weir_service_alarm_ratio
-        labels: { severity: critical }
-        annotations:
-          summary: "{{ $value }} services have the alarm {{ $labels.rule }}"
-          description: "`weir check` names the services and the causes."
-
-      - alert: WeirServiceWarning
-        # Covers the warnings of older replicas.
-        expr: max by (cluster, rule) (weir_alarms{rule=~"service-.*",severity="warning"}) > 0 unless on (cluster, rule) weir_service_alarm_ratio
-        labels: { severity: warning }
-        annotations:
-          summary: "{{ $value }} services have the alarm {{ $labels.rule }}"
-          description: "`weir check` names the services and the causes."
 
   - name: weir-rollouts
     rules:

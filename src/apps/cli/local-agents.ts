@@ -28,8 +28,8 @@ export interface AgentControlPlane {
 }
 
 /**
- * Lists the admin addresses of local agents. The default address is probed and listed first, because older agents do
- * not announce themselves.
+ * Lists the admin addresses of local agents. The default address is probed and listed first, because agents announce
+ * themselves only on Linux.
  */
 export async function localAgents(probe: PortInspector): Promise<string[]> {
   const announced = await probe.announcedAgents();

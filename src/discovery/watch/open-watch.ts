@@ -190,7 +190,7 @@ export class OpenWatchStream implements WatchSession {
 
   /**
    * Frees a slot by dropping the oldest subscription to a nonexistent service, as agents do themselves. Agents
-   * subscribe to every name that their clients request, and older agents never unsubscribe.
+   * subscribe to every name that their clients request, and a third-party agent may never unsubscribe.
    */
   #makeRoom(): boolean {
     if (this.#context.fanOut.watchesAll(this.#watcher)) return false;

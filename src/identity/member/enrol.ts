@@ -105,7 +105,7 @@ export async function joinWithNewKey(
   const presentId = present === undefined ? "" : idAndHolderOf(present).id;
   const response = await redeemJoinCredential(token, { key, replicaId: "", presentId }, enrolling);
   const saved = savedOf(response, key, enrolling.addresses, enrolling.clock);
-  // Compare the ids here too, because older replicas do not.
+  // A replica compares the ids only for a join token, not for a service account.
   const { id } = idAndHolderOf(saved);
   if (presentId !== "" && id !== presentId) throw identityMismatchError(id, presentId);
   return saved;

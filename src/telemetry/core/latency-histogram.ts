@@ -100,12 +100,12 @@ export function percentilesOf(histogram: LatencyHistogram): Percentiles {
  * Returns quantile `q` (0..1) in milliseconds: the middle of the half bucket that contains it. The result is at least
  * the first bound, infinite beyond the last bound, and `undefined` without samples.
  * @param counts by bucket; trailing empty buckets may be missing
- * @param lowerCounts the counts in each bucket's lower half; without them, the result is the bucket's upper bound
+ * @param lowerCounts the counts in each bucket's lower half
  * @param bounds the bucket bounds, if another program chose them
  */
 export function quantileOf(
   counts: ArrayLike<number>,
-  lowerCounts: ArrayLike<number> | undefined,
+  lowerCounts: ArrayLike<number>,
   q: number,
   bounds: readonly number[] = LATENCY_BOUNDS_MS,
 ): number | undefined {
@@ -115,20 +115,17 @@ export function quantileOf(
   const rank = Math.max(1, Math.ceil(q * total));
   let seen = 0;
   for (const [i, boundMs] of bounds.entries()) {
-    const isLower = seen + (lowerCounts?.[i] ?? 0) >= rank;
+    const isLower = seen + (lowerCounts[i] ?? 0) >= rank;
     seen += counts[i] ?? 0;
     if (seen < rank) continue;
-    if (i === 0 || lowerCounts === undefined) return boundMs;
+    if (i === 0) return boundMs;
     return boundMs / QUARTER_BUCKET ** (isLower ? 3 : 1);
   }
   return Number.POSITIVE_INFINITY;
 }
 
-/** Splits bucket counts into half buckets, without trailing zeros. Without `lowerCounts`, all go to the upper halves. */
-export function halfBucketsOf(
-  counts: ArrayLike<number>,
-  lowerCounts: ArrayLike<number> = [],
-): number[] {
+/** Splits bucket counts into half buckets, without trailing zeros. If `lowerCounts` is empty, all go to the upper halves. */
+export function halfBucketsOf(counts: ArrayLike<number>, lowerCounts: ArrayLike<number>): number[] {
   const halves = [counts[0] ?? 0];
   for (let i = 1; i < Math.min(counts.length, LATENCY_BUCKET_COUNT); i++) {
     const lower = Math.min(lowerCounts[i] ?? 0, counts[i] ?? 0);

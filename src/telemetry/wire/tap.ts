@@ -115,7 +115,7 @@ function attemptsToWire(counters: AttemptCounters): wire.TappedAttempts {
     succeeded: uint32(counters.succeeded),
     failed: uint32(counters.failed),
     latencyCounts: counters.latencyCounts.map(uint32),
-    latencyLowerCounts: counters.latencyLowerCounts?.map(uint32) ?? [],
+    latencyLowerCounts: counters.latencyLowerCounts.map(uint32),
   };
 }
 

@@ -31,7 +31,7 @@ const MAX_CAUSE_LENGTH = 80;
 const MAX_ENDPOINT_LENGTH = 256;
 const PRINTABLE = /^[ -~]*$/;
 
-/** Encodes inbound traffic and unknown services in separate fields, or older replicas would count them as calls. */
+/** Encodes inbound traffic and unknown services in separate fields, because they are not calls to a service. */
 export function trafficToWire(all: readonly ServiceTraffic[]): TrafficReport {
   return {
     services: all.filter((one) => !one.isServed && !one.isUnknown).map(serviceToWire),

@@ -110,8 +110,6 @@ const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   WeirServiceEmpty: serviceAlarm("service-without-endpoints"),
   WeirRouteFailing: serviceAlarm("service-route-fails"),
   WeirServicePortClosed: serviceAlarm("service-port-closed"),
-  WeirServiceAlarm: { 'weir_alarms{instance="a",rule="service-errors",severity="error"}': "1" },
-  WeirServiceWarning: { 'weir_alarms{instance="a",rule="service-slow",severity="warning"}': "1" },
   WeirRequestsUnrouted: { 'weir_agent_unrouted_total{instance="c"}': "+12" },
   WeirUpstreamClosed: { 'weir_agent_upstream_closed{instance="c",service="t"}': "1" },
   WeirRequestsInvalid: { 'weir_agent_rejected_total{instance="c"}': "+120" },

@@ -32,7 +32,7 @@ import type { SidecarSettings } from "./pod-probes.ts";
 import { RolloutHold } from "./rollout-hold.ts";
 import { type SidecarOptions, startKubeletPages } from "./sidecar.ts";
 
-/** The interval of new joins while a service has no certificate. Older replicas certify only the pod's account name. */
+/** The interval of new joins while a service has no certificate. A replica that may not read pods certifies only the account name. */
 const REJOIN_MS = 30_000;
 
 /** Settings that cannot be reloaded, because the pod's other containers received these addresses at creation. */

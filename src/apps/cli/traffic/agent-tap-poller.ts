@@ -41,7 +41,7 @@ const ATTEMPTS = {
   succeeded: z.number(),
   failed: z.number(),
   latencyCounts: z.array(z.number()),
-  latencyLowerCounts: z.array(z.number()).optional(),
+  latencyLowerCounts: z.array(z.number()),
 };
 
 const COUNTERS: z.ZodType<TrafficCounters> = z.object({

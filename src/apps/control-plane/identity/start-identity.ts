@@ -2,7 +2,6 @@ import { hostname } from "node:os";
 import { readJoinToken } from "../../../identity/core/token-text.ts";
 import { redeemJoinCredential } from "../../../identity/member/enrol.ts";
 import { joinCredentialOf } from "../../../identity/member/join-credential.ts";
-import { publicKeyOf } from "../../../identity/tls/keys.ts";
 import { hostOf } from "../../../shared/core/host-port.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { ClusterTrust } from "../../../shared/core/trust.ts";
@@ -18,7 +17,6 @@ import type { ValueSigner } from "../resources/resource-store.ts";
 import { controllerNames } from "./core/accounts.ts";
 import { activeRoot } from "./core/authority.ts";
 import { withLinksPaused } from "./core/joined-regions.ts";
-import { checkNatsMember } from "./core/nats-members.ts";
 import { AuthenticatedBus } from "./io/bus/authenticated-bus.ts";
 import { natsPinOf } from "./io/bus/nats-keys.ts";
 import { ThreadSigner } from "./io/certificates/thread-signer.ts";
@@ -166,8 +164,6 @@ async function obtainInitialCaFiles(
   const state = parseVerifiedAuthority(authority, token.pin);
   if (state === undefined)
     throw new MeshError("PROTOCOL_VIOLATION", "the CA that the replica sent is not the pinned one");
-  // Check the result, because a replica on an earlier release ignores the request to add a NATS server.
-  if (isOwn) checkNatsMember(state.authority, { replicaId, publicKey: publicKeyOf(key) }, nats);
   await saveAuthority(stateDir, state);
   return { key, state };
 }

@@ -144,7 +144,7 @@ function whyNoFailover(agent: ServiceAgent, { view, since, record }: UsableTarge
   if (!own?.watcher.can(REGIONS_CAPABILITY))
     return "only agents, gateways and libraries of this release with an identity can";
   const caller = callerOf(agent);
-  // Agents report this too, but older ones do not know the other region's access rules.
+  // Agents report this too, but their reports may arrive after their acknowledgements.
   const refusal = caller && whyImportRefuses(record, caller, own.view.resources);
   if (refusal !== undefined) return refusal;
   const imported = own.watcher.subscriptions.get(view.key);

@@ -119,9 +119,7 @@ function change(
     failed: since(after.failed, before?.failed),
     connections: connectionsSince(after.connections, before?.connections),
     latencyCounts: bucketsSince(after.latencyCounts, before?.latencyCounts),
-    latencyLowerCounts:
-      after.latencyLowerCounts &&
-      bucketsSince(after.latencyLowerCounts, before?.latencyLowerCounts),
+    latencyLowerCounts: bucketsSince(after.latencyLowerCounts, before?.latencyLowerCounts),
   };
 }
 
@@ -133,9 +131,6 @@ function added(a: AttemptCounters, b: AttemptCounters): AttemptCounters {
     failed: a.failed + b.failed,
     connections: sumOfConnections(a.connections, b.connections),
     latencyCounts: addBuckets([...a.latencyCounts], b.latencyCounts),
-    latencyLowerCounts:
-      a.latencyLowerCounts &&
-      b.latencyLowerCounts &&
-      addBuckets([...a.latencyLowerCounts], b.latencyLowerCounts),
+    latencyLowerCounts: addBuckets([...a.latencyLowerCounts], b.latencyLowerCounts),
   };
 }

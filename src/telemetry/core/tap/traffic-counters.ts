@@ -20,8 +20,8 @@ export interface AttemptCounters {
   readonly failed: number;
   /** Completed attempts per latency bucket, excluding cancelled attempts. Trailing empty buckets may be omitted. */
   readonly latencyCounts: readonly number[];
-  /** For each latency bucket, the attempts that fell in the bucket's lower half. Older releases omit this field. */
-  readonly latencyLowerCounts?: readonly number[] | undefined;
+  /** For each latency bucket, the attempts that fell in the bucket's lower half. */
+  readonly latencyLowerCounts: readonly number[];
   /** Absent until the first TCP connection or upgraded connection. */
   readonly connections?: ConnectionCounts | undefined;
 }

@@ -163,11 +163,10 @@ export class PodStates {
   }
 }
 
-/** An older agent sends no placement back, and must not get an endless series of responses. */
 function isKnown(now: PodReadiness, known: PodReadiness | undefined): boolean {
   const isSame =
     now.state === known?.state && now.detail === known.detail && now.current === known.current;
-  return isSame && isDeepStrictEqual(now.placement, known.placement ?? now.placement);
+  return isSame && isDeepStrictEqual(now.placement, known.placement);
 }
 
 function verdictOn(
