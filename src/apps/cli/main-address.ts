@@ -1,6 +1,6 @@
-import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { MeshError } from "../../shared/core/mesh-error.ts";
+import { readOrEmpty } from "../../shared/files/text-file.ts";
 
 /**
  * Returns the machine's only external IPv4 address, or else the address of the interface with the default route.
@@ -8,7 +8,7 @@ import { MeshError } from "../../shared/core/mesh-error.ts";
  */
 export function defaultAdvertiseHost(
   interfaces = networkInterfaces(),
-  routes = routeTable(),
+  routes = readOrEmpty("/proc/net/route"),
 ): string {
   const all = Object.entries(interfaces).flatMap(([name, entries = []]) =>
     entries
@@ -22,12 +22,4 @@ export function defaultAdvertiseHost(
   const found = all.map(({ address }) => address).join(", ") || "no IPv4 address";
   const message = `this machine has ${found}; name the address that the other replicas reach with --advertise`;
   throw new MeshError("INVALID_ARGUMENT", message);
-}
-
-function routeTable(): string {
-  try {
-    return readFileSync("/proc/net/route", "utf8");
-  } catch {
-    return "";
-  }
 }

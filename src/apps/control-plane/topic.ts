@@ -1,4 +1,5 @@
 import type { z } from "zod";
+import { parseJsonOrUndefined } from "../../shared/core/parse-json.ts";
 import type { Bus } from "../../shared/nats/bus.ts";
 import type { ClusterSubjects, SubjectKind } from "../../shared/nats/core/subjects.ts";
 
@@ -14,11 +15,7 @@ export function jsonBytes(message: unknown): Uint8Array {
 
 /** @returns `undefined` if the message is malformed or fails the schema */
 export function fromJsonBytes<T>(schema: z.ZodType<T>, bytes: Uint8Array): T | undefined {
-  try {
-    return schema.safeParse(JSON.parse(new TextDecoder().decode(bytes))).data;
-  } catch {
-    return undefined;
-  }
+  return schema.safeParse(parseJsonOrUndefined(new TextDecoder().decode(bytes))).data;
 }
 
 /**

@@ -3,6 +3,7 @@ import { accessSync, constants, existsSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { MeshError } from "../../shared/core/mesh-error.ts";
+import { parseJsonOrUndefined } from "../../shared/core/parse-json.ts";
 import { type MemberTrust, SECURITY_MODES } from "../../shared/core/trust.ts";
 import { inheritAccess, replaceFile } from "../../shared/files/atomic-file.ts";
 import { checksummedBytes, readChecksummed } from "../../shared/files/checksummed.ts";
@@ -77,11 +78,7 @@ export function readIdentity(folder: string): SavedIdentity | undefined {
 }
 
 function parsed(json: string): SavedIdentity | undefined {
-  try {
-    return schema.parse(JSON.parse(json));
-  } catch {
-    return undefined;
-  }
+  return schema.safeParse(parseJsonOrUndefined(json)).data;
 }
 
 /** Creates a writable folder before a join, so that a failed save wastes no token. @throws MeshError STORAGE_FAILED */

@@ -1,5 +1,6 @@
 import type { Metadata } from "./instance.ts";
 import type { ServiceKey } from "./names.ts";
+import { parseJsonOrUndefined } from "./parse-json.ts";
 import type { DeliveredResource } from "./resource.ts";
 
 /**
@@ -55,11 +56,7 @@ export function backendTlsOf(
 }
 
 function parseBackendTls(json: string): BackendTlsSpec {
-  try {
-    return JSON.parse(json) ?? {};
-  } catch {
-    return {};
-  }
+  return parseJsonOrUndefined(json) ?? {};
 }
 
 export interface MeshEndpointTls {

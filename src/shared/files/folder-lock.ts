@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { MeshError } from "../core/mesh-error.ts";
 import { inheritOwner } from "./inherit-owner.ts";
 import { errorCode, storageFailedError } from "./storage-error.ts";
+import { readOrEmpty } from "./text-file.ts";
 
 /** The process that holds a folder, as JSON in the lock file. */
 interface Holder {
@@ -116,14 +117,10 @@ function isAlive({ pid, started, token, uid }: Holder): boolean {
 
 /** Returns a process's start time: field 22 of `/proc/PID/stat`, after a name that may contain spaces. Source: proc(5). */
 function startOf(pid: number): string {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    // A process that has ended, but that its parent has not reaped, must not match its lock.
-    return fields[0] === "Z" ? "ended" : (fields[19] ?? "");
-  } catch {
-    return "";
-  }
+  const stat = readOrEmpty(`/proc/${pid}/stat`);
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  // A process that has ended, but that its parent has not reaped, must not match its lock.
+  return fields[0] === "Z" ? "ended" : (fields[19] ?? "");
 }
 
 /**

@@ -1,4 +1,4 @@
-import { closeSync, openSync, readSync } from "node:fs";
+import { closeSync, openSync, readFileSync, readSync } from "node:fs";
 
 const PIECE_BYTES = 64 * 1024;
 const RETRY_MS = 5;
@@ -23,6 +23,15 @@ export function readTextFile(path: string | 0, maxMib = 1): string {
     throw new RangeError(`it is larger than ${maxMib} MiB`);
   } finally {
     if (path !== 0) closeSync(file);
+  }
+}
+
+/** Reads a file that may be missing or unreadable, as those in /proc and /etc are on some systems. */
+export function readOrEmpty(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
   }
 }
 

@@ -1,3 +1,4 @@
+import { parseJsonOrUndefined } from "../core/parse-json.ts";
 import type { Agent, IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
@@ -253,9 +254,5 @@ function throughProxy(agent: Agent, proxy: URL): void {
 }
 
 function messageIn(body: string): string {
-  try {
-    return String((JSON.parse(body) as KubernetesStatus).message ?? body);
-  } catch {
-    return body;
-  }
+  return String((parseJsonOrUndefined(body) as KubernetesStatus | undefined)?.message ?? body);
 }

@@ -4,6 +4,7 @@ import { text } from "node:stream/consumers";
 import { isatty } from "node:tty";
 import type { Environment } from "../core/environment.ts";
 import { MeshError } from "../core/mesh-error.ts";
+import { parseJsonOrUndefined } from "../core/parse-json.ts";
 import { readTextFile } from "../files/text-file.ts";
 import { errorText } from "../network/error-text.ts";
 
@@ -118,9 +119,5 @@ async function outputOf(
 
 /** Parses an ExecCredential's status. The parser's error is dropped, because it would quote the secret. */
 function statusIn(output: string): Environment {
-  try {
-    return (JSON.parse(output) as { readonly status?: Environment }).status ?? {};
-  } catch {
-    return {};
-  }
+  return (parseJsonOrUndefined(output) as { status?: Environment } | undefined)?.status ?? {};
 }

@@ -2,6 +2,7 @@ import { lookup } from "node:dns/promises";
 import type { Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { joinHostPort } from "../core/host-port.ts";
+import { parseJsonOrUndefined } from "../core/parse-json.ts";
 import { startPeerTimeout } from "../core/peer-timeout.ts";
 import type { Random } from "../core/random.ts";
 import { dial } from "../listener/dial.ts";
@@ -161,12 +162,8 @@ function isTlsRefusal(error: Error): boolean {
 }
 
 function hasTls(line: string): boolean {
-  let info: unknown;
-  try {
-    info = JSON.parse(line.slice("INFO ".length));
-  } catch {
-    throw new NotNatsError("its greeting cannot be parsed");
-  }
+  const info = parseJsonOrUndefined(line.slice("INFO ".length));
+  if (info === undefined) throw new NotNatsError("its greeting cannot be parsed");
   if (typeof info !== "object" || info === null) return false;
   const isRequired = "tls_required" in info && info.tls_required === true;
   return isRequired || ("tls_available" in info && info.tls_available === true);

@@ -1,6 +1,7 @@
 import type { LookupAddress } from "node:dns";
 import { Resolver } from "node:dns/promises";
-import { readOrEmpty, wordsByLine } from "./machine-names.ts";
+import { readOrEmpty } from "../files/text-file.ts";
+import { wordsByLine } from "./machine-names.ts";
 import { namesToAsk, type ResolverSettings, readResolverSettings } from "./resolver-settings.ts";
 
 /** The errors after which the system's resolver goes on with the next name of its search list. */

@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
+import { readOrEmpty } from "../files/text-file.ts";
 
 /** Returns the names of this machine in lower case. It sends no DNS query, which could delay a program's start. */
 export function readMachineNames(): string[] {
@@ -30,13 +30,4 @@ export function wordsByLine(text: string): string[][] {
         .trim()
         .split(/\s+/),
     );
-}
-
-export function readOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    // Minimal containers lack these files.
-    return "";
-  }
 }

@@ -1,4 +1,5 @@
-import { readOrEmpty, wordsByLine } from "./machine-names.ts";
+import { readOrEmpty } from "../files/text-file.ts";
+import { wordsByLine } from "./machine-names.ts";
 
 /** What `/etc/resolv.conf` says about completing a name. */
 export interface ResolverSettings {

@@ -1,6 +1,6 @@
-import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
+import { readOrEmpty } from "../files/text-file.ts";
 
 const MIB = 2 ** 20;
 
@@ -47,13 +47,9 @@ export function readHeapLimit(): HeapLimit {
 
 /** The resident memory without mapped files, such as Node's executable, whose pages the kernel can reclaim. */
 function anonymousBytes(): number {
-  try {
-    const status = readFileSync("/proc/self/status", "utf8");
-    return Number(/^RssAnon:\s*(\d+)/m.exec(status)?.[1] ?? 0) * 1_024;
-  } catch {
-    // Only Linux has this file, and opening it fails when no descriptor is left.
-    return 0;
-  }
+  // Only Linux has this file, and opening it fails when no descriptor is left.
+  const status = readOrEmpty("/proc/self/status");
+  return Number(/^RssAnon:\s*(\d+)/m.exec(status)?.[1] ?? 0) * 1_024;
 }
 
 /** A process ends when V8's old generation is full, or when the whole process exceeds its container's limit. */

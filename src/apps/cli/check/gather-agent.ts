@@ -2,6 +2,7 @@ import { z } from "zod";
 import type { PortInspector } from "../../../diagnosis/check-probe.ts";
 import { withoutPort } from "../../../shared/core/host-port.ts";
 import { isLoopback } from "../../../shared/core/loopback.ts";
+import { parseJsonOrUndefined } from "../../../shared/core/parse-json.ts";
 import type { AgentAdminFacts, LocalAgentFacts } from "./facts.ts";
 
 /** Schemas for the admin pages of any agent version. Missing fields get neutral defaults. */
@@ -123,11 +124,7 @@ async function read<T>(
 
 function parse<T>(page: { status: number; body: string }, schema: z.ZodType<T>): T | undefined {
   if (page.status !== 200) return undefined;
-  try {
-    return schema.safeParse(JSON.parse(page.body)).data;
-  } catch {
-    return undefined;
-  }
+  return schema.safeParse(parseJsonOrUndefined(page.body)).data;
 }
 
 function certificatesOf(metrics: string): AgentAdminFacts["certificates"] {

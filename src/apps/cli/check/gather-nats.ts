@@ -4,6 +4,7 @@ import { runsOwnNats } from "../../../diagnosis/own-nats-rules.ts";
 import type { ClusterSummary } from "../../../replication/cluster-status.ts";
 import { withoutPort } from "../../../shared/core/host-port.ts";
 import { isThisMachine } from "../../../shared/core/loopback.ts";
+import { parseJsonOrUndefined } from "../../../shared/core/parse-json.ts";
 
 /** The default port of NATS' monitoring pages. Source: docs.nats.io. */
 const MONITORING_PORT = 8222;
@@ -40,7 +41,7 @@ async function askServer(
 ): Promise<NatsServerFacts | undefined> {
   const page = await probe.page(address, "/varz");
   if (page?.status !== 200) return undefined;
-  const varz = parsed(page.body);
+  const varz = fields(parseJsonOrUndefined(page.body));
   if (typeof varz?.["server_id"] !== "string") return undefined;
   const jetStream = fields(varz["jetstream"]);
   const config = fields(jetStream?.["config"]);
@@ -61,12 +62,4 @@ type Fields = Readonly<Record<string, unknown>>;
 
 function fields(value: unknown): Fields | undefined {
   return typeof value === "object" && value !== null ? (value as Fields) : undefined;
-}
-
-function parsed(text: string): Fields | undefined {
-  try {
-    return fields(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
 }

@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { basename } from "node:path";
+import { readOrEmpty } from "../../../shared/files/text-file.ts";
 
 /**
  * All descendants of a command inherit this environment variable. Its unique value identifies those descendants that
@@ -71,15 +72,6 @@ function linuxProcesses(mark: string): ProcessInfo[] {
     const ignored = BigInt(fields[IGNORED_FIELD] ?? 0);
     return [{ ...ids, isMarked, isShell: SHELL.test(basename(program)), ignored }];
   });
-}
-
-/** @returns an empty string if the process has exited or belongs to another user. */
-function readOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, "latin1");
-  } catch {
-    return "";
-  }
 }
 
 /** For Unix systems other than Linux. */

@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import type { ReplicaMachine } from "../../../discovery/core/reader-places.ts";
+import { readOrEmpty } from "../../../shared/files/text-file.ts";
 import { interfaceAddresses } from "../../../shared/network/interface-addresses.ts";
 import { systemNetwork } from "../../../shared/network/local-network.ts";
 import { isContainerMain } from "../../../shared/process/container-main.ts";
@@ -25,10 +25,6 @@ export function systemReplicaMachine(clock: Clock): ReplicaMachine {
 
 /** Source: proc_net(5). The file has addresses in hexadecimal, with the lowest byte first. */
 function defaultGateway(): string | undefined {
-  try {
-    const [, hex] = /^\S+\t0{8}\t(\w{8})\t/m.exec(readFileSync("/proc/net/route", "utf8")) ?? [];
-    return hex && Buffer.from(hex, "hex").reverse().join(".");
-  } catch {
-    return undefined;
-  }
+  const [, hex] = /^\S+\t0{8}\t(\w{8})\t/m.exec(readOrEmpty("/proc/net/route")) ?? [];
+  return hex && Buffer.from(hex, "hex").reverse().join(".");
 }

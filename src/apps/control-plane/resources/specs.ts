@@ -6,6 +6,7 @@ import {
 } from "../../../shared/config/schema-mistakes.ts";
 import type { FieldViolation } from "../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
+import { parseJsonOrUndefined } from "../../../shared/core/parse-json.ts";
 import { MAX_SPEC_BYTES } from "../../../shared/core/resource.ts";
 import { quoteUntrusted, utf8Length } from "../../../shared/core/text.ts";
 import { MAX_VIOLATIONS } from "../../../shared/core/violations.ts";
@@ -23,12 +24,8 @@ export function checkSpec(
   if (utf8Length(json) > MAX_SPEC_BYTES) return tooLarge;
   if (jsonNestingDepth(json) > MAX_SPEC_DEPTH)
     return refusal(`nests deeper than ${MAX_SPEC_DEPTH} levels`);
-  let value: unknown;
-  try {
-    value = JSON.parse(json);
-  } catch {
-    return refusal(json === "" ? "is missing" : "is not JSON");
-  }
+  const value = parseJsonOrUndefined(json);
+  if (value === undefined) return refusal(json === "" ? "is missing" : "is not JSON");
   const { data, mistakes } = validate(kind.schema, value);
   if (mistakes !== undefined)
     return mistakes.slice(0, MAX_VIOLATIONS).map((mistake) => violationOf(kind, mistake));

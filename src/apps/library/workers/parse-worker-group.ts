@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { parseJsonOrUndefined } from "../../../shared/core/parse-json.ts";
 import type { WorkerGroup } from "./worker-group.ts";
 
 const portSchema = z.object({
@@ -34,10 +35,6 @@ const groupSchema = z.object({
 
 /** Keeps the fields that a newer release has added. @returns `undefined` if the text is damaged or has another format */
 export function parseWorkerGroup(text: string): WorkerGroup | undefined {
-  try {
-    const group: unknown = JSON.parse(text);
-    return groupSchema.safeParse(group).success ? (group as WorkerGroup) : undefined;
-  } catch {
-    return undefined;
-  }
+  const group = parseJsonOrUndefined(text);
+  return groupSchema.safeParse(group).success ? (group as WorkerGroup) : undefined;
 }

@@ -1,3 +1,4 @@
+import { parseJsonOrUndefined } from "../../../shared/core/parse-json.ts";
 import type { TrafficKind } from "../../../routing/core/port-choice.ts";
 import { parseHostPort } from "../../../shared/core/host-port.ts";
 import {
@@ -97,11 +98,7 @@ export function withDistinctNames(ports: readonly Port[]): Port[] {
 /** @returns `undefined` if the text is not JSON, or exceeds the JSON size limits */
 export function jsonValue(text: string): unknown {
   if (exceededJsonLimit(text) !== undefined) return undefined;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  return parseJsonOrUndefined(text);
 }
 
 export function jsonObject(text: string): JsonFields | undefined {

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { parseJsonOrUndefined } from "../../../../shared/core/parse-json.ts";
 import { ORDER_FAILURE_KINDS } from "./core/turns.ts";
 
 /** A peer's challenge may contain only a token and a key thumbprint in base64url. Source: RFC 8555, 8.1. */
@@ -42,9 +43,6 @@ export function parsePeerNote({
   runId: string;
   note: string;
 }): PeerGateway | undefined {
-  try {
-    return { ...schema.parse(JSON.parse(note)), runId };
-  } catch {
-    return undefined;
-  }
+  const { data } = schema.safeParse(parseJsonOrUndefined(note));
+  return data && { ...data, runId };
 }

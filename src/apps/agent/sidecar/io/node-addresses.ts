@@ -1,5 +1,5 @@
 import { BlockList, isIP } from "node:net";
-import { readOrEmpty } from "../../../../shared/network/machine-names.ts";
+import { readOrEmpty } from "../../../../shared/files/text-file.ts";
 
 /**
  * Whether a connection comes from the pod's own node. Depending on the network plugin, the kubelet uses the node's

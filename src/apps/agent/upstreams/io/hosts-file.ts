@@ -14,6 +14,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { readOrEmpty } from "../../../../shared/files/text-file.ts";
 import { errorText } from "../../../../shared/network/error-text.ts";
 
 const HOSTS = "/etc/hosts";
@@ -27,7 +28,7 @@ const MOUNT = `mount --bind "$1" ${HOSTS} && shift && exec "$@"`;
 /** The first address of each name in the machine's hosts file. */
 export function readSystemHosts(): Map<string, string> {
   const hosts = new Map<string, string>();
-  for (const line of systemText().split("\n")) {
+  for (const line of readOrEmpty(HOSTS).split("\n")) {
     const [address = "", ...names] = line.replace(/#.*/, "").trim().toLowerCase().split(/\s+/);
     for (const name of names) if (!hosts.has(name)) hosts.set(name, address);
   }
@@ -37,7 +38,7 @@ export function readSystemHosts(): Map<string, string> {
 /** Returns the machine's hosts file with `entries` added, replacing any other mapping of their names. */
 export function renderHostsFile(entries: ReadonlyMap<string, readonly string[]>): string {
   const own = new Set([...entries.values()].flat());
-  const others = systemText()
+  const others = readOrEmpty(HOSTS)
     .split("\n")
     .map((line) =>
       line
@@ -77,14 +78,6 @@ function overwrite(path: string, content: Buffer): void {
     ftruncateSync(file, content.length);
   } finally {
     closeSync(file);
-  }
-}
-
-function systemText(): string {
-  try {
-    return readFileSync(HOSTS, "utf8");
-  } catch {
-    return "";
   }
 }
 

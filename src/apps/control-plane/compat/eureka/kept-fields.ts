@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
 import { decodeEurekaMetadata } from "../../../../shared/core/eureka-metadata.ts";
+import { parseJsonOrUndefined } from "../../../../shared/core/parse-json.ts";
 import { type EurekaFields, eurekaFieldsSchema } from "./fields.ts";
 import { decodeEurekaNative } from "./native.ts";
 
@@ -69,9 +70,5 @@ export function splitEurekaMetadata({ metadata, native }: Pick<Endpoint, "metada
 /** Validates the stored fields like a request, because any Weir client can write this metadata. */
 function fieldsIn(text: string): EurekaFields {
   if (text === "") return {};
-  try {
-    return keptSchema.parse(JSON.parse(text));
-  } catch {
-    return {};
-  }
+  return keptSchema.safeParse(parseJsonOrUndefined(text)).data ?? {};
 }

@@ -4,6 +4,7 @@ import type { LeaseKey } from "../../../../registry/core/registry.ts";
 import { checkJsonLimits } from "../../../../shared/core/json-limits.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { RegistrationId } from "../../../../shared/core/names.ts";
+import { parseJsonOrUndefined } from "../../../../shared/core/parse-json.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
@@ -201,11 +202,9 @@ function jsonIn({ parameters }: Call, field: string): unknown {
   const text = parameters[field];
   if (!text) return undefined;
   checkJsonLimits(text);
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw invalidArgument([{ field, description: "is not JSON" }]);
-  }
+  const value = parseJsonOrUndefined(text);
+  if (value === undefined) throw invalidArgument([{ field, description: "is not JSON" }]);
+  return value;
 }
 
 function json(value: object): HttpAnswer {

@@ -6,6 +6,7 @@ import {
   RequestService,
 } from "../../../../../gen/nacos/nacos_grpc_service.ts";
 import { checkJsonLimits } from "../../../../../shared/core/json-limits.ts";
+import { parseJsonOrUndefined } from "../../../../../shared/core/parse-json.ts";
 import { quoteUntrusted } from "../../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../../shared/core/violations.ts";
 import {
@@ -80,13 +81,11 @@ export function fromPayload({ metadata, body }: Payload): NacosMessage {
   const type = metadata?.type ?? "";
   const text = Buffer.from(body?.value ?? []).toString();
   checkJsonLimits(text, MAX_VALUES);
-  try {
-    return { type, body: JSON.parse(text) };
-  } catch {
-    throw invalidArgument([
-      { field: "body", description: `is not JSON, as ${quoteUntrusted(type)} should be` },
-    ]);
-  }
+  const json = parseJsonOrUndefined(text);
+  if (json !== undefined) return { type, body: json };
+  throw invalidArgument([
+    { field: "body", description: `is not JSON, as ${quoteUntrusted(type)} should be` },
+  ]);
 }
 
 function toPayload({ type, body }: NacosMessage): Payload {

@@ -1,6 +1,6 @@
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { replaceFile } from "../../../../../shared/files/atomic-file.ts";
+import { readOrEmpty } from "../../../../../shared/files/text-file.ts";
 import type { Log } from "../../../../../shared/log/log.ts";
 import { RetriedSave } from "../../../../../shared/timing/retried-save.ts";
 import { systemClock } from "../../../../../shared/timing/system-clock.ts";
@@ -20,7 +20,7 @@ export function persistRecoveredRevocations(
   log: Log,
 ): () => void {
   const path = join(stateDir, FILE);
-  shared.recall(textOf(path));
+  shared.recall(readOrEmpty(path));
   let receipt = "";
   const write = (): Promise<void> => replaceFile(path, (file) => file.writeFile(receipt));
   const saved = new RetriedSave(systemClock, write, (error) => log.warn({}, error.message));
@@ -33,12 +33,4 @@ export function persistRecoveredRevocations(
     stop();
     void saved.stop();
   };
-}
-
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
 }
