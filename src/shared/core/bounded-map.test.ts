@@ -12,6 +12,12 @@ test.each([
   expect([...map.keys()].join("")).toBe(expected);
 });
 
+test("getOrInsertComputed makes an existing entry the newest", () => {
+  const map = new BoundedMap<string, string>(3);
+  for (const key of "abcad") map.getOrInsertComputed(key, () => key);
+  expect([...map.keys()].join("")).toBe("cad");
+});
+
 test("getOrInsert and getOrInsertComputed observe the limit", () => {
   const map = new BoundedMap<string, number>(1);
   expect([map.getOrInsert("a", 1), map.getOrInsert("a", 2)]).toEqual([1, 1]);

@@ -1,5 +1,7 @@
+import { CustomMap } from "./custom-map.ts";
+
 /** A map that drops the entry that was set longest ago when it grows beyond its limit. Iteration begins with that entry. */
-export class BoundedMap<Key, Value> extends Map<Key, Value> {
+export class BoundedMap<Key, Value> extends CustomMap<Key, Value> {
   readonly #limit: number;
 
   constructor(limit: number) {
@@ -13,15 +15,5 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
     super.set(key, value);
     if (this.size > this.#limit) this.delete(this.keys().next().value as Key);
     return this;
-  }
-
-  /** The inherited methods would insert without calling `set`. */
-  override getOrInsert(key: Key, value: Value): Value {
-    return this.getOrInsertComputed(key, () => value);
-  }
-
-  override getOrInsertComputed(key: Key, compute: (key: Key) => Value): Value {
-    if (!this.has(key)) this.set(key, compute(key));
-    return this.get(key) as Value;
   }
 }

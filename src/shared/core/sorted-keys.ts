@@ -1,3 +1,5 @@
+import { CustomMap } from "./custom-map.ts";
+
 /** After this many changes without a read, a full sort is cheaper than splicing the array for each change. */
 const MAX_EDITS = 256;
 
@@ -37,22 +39,12 @@ export class SortedKeys {
   }
 }
 
-export class SortedMap<Key extends string, Value> extends Map<Key, Value> {
+export class SortedMap<Key extends string, Value> extends CustomMap<Key, Value> {
   readonly #order = new SortedKeys(() => this.keys());
 
   override set(key: Key, value: Value): this {
     if (!this.has(key)) this.#order.added(key);
     return super.set(key, value);
-  }
-
-  /** The inherited methods would insert without calling `set`. */
-  override getOrInsert(key: Key, value: Value): Value {
-    return this.getOrInsertComputed(key, () => value);
-  }
-
-  override getOrInsertComputed(key: Key, compute: (key: Key) => Value): Value {
-    if (!this.has(key)) this.set(key, compute(key));
-    return this.get(key) as Value;
   }
 
   override delete(key: Key): boolean {

@@ -1,11 +1,13 @@
 // A named import of `getCACertificates` would fail in Node 20 before the version check can explain why.
+
 import tls, { createSecureContext, type SecureContext } from "node:tls";
+import { BoundedMap } from "../core/bounded-map.ts";
 import type { ClientCertificate } from "./certificates.ts";
 
 /** Bounds the cache, because resources supply the CAs. An evicted context is built again when it is needed. */
 const MAX_CACHED_CAS = 256;
 
-const byCa = new Map<string, SecureContext>();
+const byCa = new BoundedMap<string, SecureContext>(MAX_CACHED_CAS);
 
 /** Weak, so that a replaced private key does not stay in memory. */
 const bySource = new WeakMap<object, SecureContext>();
@@ -21,12 +23,7 @@ export function clientSecureContext(of: Partial<ClientCertificate> = {}): Secure
   if (cert && key) return contextFor(of, { ca, cert, key });
   // Node returns the same list until the application that hosts the library replaces the default CAs.
   if (!ca) return contextFor(tls.getCACertificates(), {});
-  const context = byCa.get(ca) ?? buildContext({ ca });
-  byCa.delete(ca);
-  const [leastRecent] = byCa.keys();
-  if (byCa.size >= MAX_CACHED_CAS && leastRecent !== undefined) byCa.delete(leastRecent);
-  byCa.set(ca, context);
-  return context;
+  return byCa.getOrInsertComputed(ca, () => buildContext({ ca }));
 }
 
 function contextFor(source: object, of: Partial<ClientCertificate>): SecureContext {

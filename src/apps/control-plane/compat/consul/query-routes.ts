@@ -50,11 +50,8 @@ export function queryRoutes(
 ): Record<string, ConsulRoute> {
   const { host, registry } = options;
   const indexes = new BoundedMap<string, CatalogIndexes>(MAX_INDEXED_NAMESPACES);
-  const indexesOf = (namespace: string): CatalogIndexes => {
-    const lists = indexes.get(namespace) ?? new CatalogIndexes();
-    indexes.set(namespace, lists);
-    return lists;
-  };
+  const indexesOf = (namespace: string): CatalogIndexes =>
+    indexes.getOrInsertComputed(namespace, () => new CatalogIndexes());
   const servers = (): ConsulInstanceView[] => {
     const hosts = options.replicas().map(({ address }) => hostOf(address));
     return [...new Set(hosts.length > 0 ? hosts : [host])].sort().map(replicaInstanceView);

@@ -45,7 +45,7 @@ export function createEurekaReadHandler(
   return (request, [resource = "", name = "", id]) => {
     const { caller, accept, acceptsGzip } = request;
     const [namespace, place] = [callerNamespace(caller), registry.placeOf(caller)];
-    const lookUps = kept(lookUpsByNamespace, namespace, createEurekaLookups);
+    const lookUps = lookUpsByNamespace.getOrInsertComputed(namespace, createEurekaLookups);
     const isList = resource === "apps" && (name === "" || name === "delta");
     const isKnown = name !== "" && Object.hasOwn(lookUps, resource);
     const lookUp = isKnown ? lookUps[resource] : undefined;
@@ -59,19 +59,13 @@ export function createEurekaReadHandler(
     const { contentType } = format;
     if (isList) {
       const key = `${namespace} ${place.name} ${contentType}`;
-      const list = kept(lists, key, () => new EurekaListCache(format, place));
+      const list = lists.getOrInsertComputed(key, () => new EurekaListCache(format, place));
       return list.answer(catalog, acceptsGzip);
     }
     return lookUp?.({ catalog, namespace, place, format, name, id }).then((body) =>
       body === undefined ? missing : { status: 200, body, contentType },
     );
   };
-}
-
-function kept<Value>(cache: BoundedMap<string, Value>, key: string, make: () => Value): Value {
-  const value = cache.get(key) ?? make();
-  cache.set(key, value);
-  return value;
 }
 
 interface Question {

@@ -1,5 +1,6 @@
 import type { TlsDialer } from "../../../../identity/tls/endpoint-tls.ts";
 import type { ChannelServices } from "../../../../proxy/upstream/channel-balancing.ts";
+import { BoundedMap } from "../../../../shared/core/bounded-map.ts";
 
 /** The name of an unnamed mesh. Targets without a mesh name use this mesh if several are open. */
 export const DEFAULT_MESH_NAME = "default";
@@ -24,7 +25,7 @@ export interface MeshLookupFailure {
 /** The meshes of this process, so that gRPC clients can find a mesh from their target string alone. */
 export class MeshRegistry {
   readonly #open = new Set<RegisteredMesh>();
-  readonly #closedNames = new Set<string>();
+  readonly #closedNames = new BoundedMap<string, true>(MAX_CLOSED_NAMES);
   readonly #listeners = new Set<() => void>();
 
   /** @returns a function that closes the mesh; a second call does nothing */
@@ -41,7 +42,7 @@ export class MeshRegistry {
     return () => {
       if (!this.#open.delete(mesh)) return;
       mesh.isOpen = false;
-      this.#rememberClosed(name);
+      this.#closedNames.set(name, true);
       this.#tell();
     };
   }
@@ -78,14 +79,6 @@ export class MeshRegistry {
     }
     const names = Array.from(this.#open, (mesh) => `"${mesh.name}"`).join(", ");
     return { problem: `no mesh${called} is open in this process, only ${names}`, isFinal: false };
-  }
-
-  #rememberClosed(name: string): void {
-    const [oldest] = this.#closedNames;
-    if (oldest !== undefined && this.#closedNames.size >= MAX_CLOSED_NAMES) {
-      this.#closedNames.delete(oldest);
-    }
-    this.#closedNames.add(name);
   }
 
   #tell(): void {
