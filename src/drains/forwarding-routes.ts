@@ -34,14 +34,12 @@ export class ForwardingRoutes {
   }
 
   #usesIn(view: ServiceView): readonly (readonly LastResortUse[])[] {
-    const known = this.#uses.get(view);
-    if (known !== undefined) return known;
-    const uses = [compiledRulesOf(view).rules, ...this.#to(view.key)].flatMap((rules) =>
-      rules ? lastResortUsesOf(rules, view.key, this.#allowsFallbackServices(rules.service)) : [],
-    );
-    const groups = [...Map.groupBy(uses, ({ subset }) => JSON.stringify(subset)).values()];
-    this.#uses.set(view, groups);
-    return groups;
+    return this.#uses.getOrInsertComputed(view, () => {
+      const uses = [compiledRulesOf(view).rules, ...this.#to(view.key)].flatMap((rules) =>
+        rules ? lastResortUsesOf(rules, view.key, this.#allowsFallbackServices(rules.service)) : [],
+      );
+      return [...Map.groupBy(uses, ({ subset }) => JSON.stringify(subset)).values()];
+    });
   }
 
   #to(service: ServiceKey): readonly ServiceRules[] {

@@ -24,13 +24,7 @@ export class RendezvousPolicy implements BalancingPolicy {
   update(candidates: readonly EndpointLoad[]): void {
     const loads = withoutZeroWeights(candidates);
     if (this.#bound !== undefined) this.#bound.totalWeight = totalOf(loads);
-    const classes = new Map<number, EndpointLoad[]>();
-    for (const load of loads) {
-      const magnitude = Math.clz32(weightOf(load));
-      const similar = classes.get(magnitude);
-      if (similar === undefined) classes.set(magnitude, [load]);
-      else similar.push(load);
-    }
+    const classes = Map.groupBy(loads, (load) => Math.clz32(weightOf(load)));
     // Search the ring with the most weight first. It probably has the lowest score, which shortens later searches.
     this.#rings = [...classes.values()]
       .sort((a, b) => totalOf(b) - totalOf(a))

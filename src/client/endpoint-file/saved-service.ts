@@ -34,13 +34,11 @@ export function writeService(
 }
 
 function fieldOf(endpoint: Endpoint): string {
-  const known = fields.get(endpoint);
-  if (known !== undefined) return known;
-  const writer = new BinaryWriter();
-  writeEndpoint(endpoint, writer.uint32(ENDPOINTS));
-  const field = asBuffer(writer.finish()).toString("latin1");
-  fields.set(endpoint, field);
-  return field;
+  return fields.getOrInsertComputed(endpoint, () => {
+    const writer = new BinaryWriter();
+    writeEndpoint(endpoint, writer.uint32(ENDPOINTS));
+    return asBuffer(writer.finish()).toString("latin1");
+  });
 }
 
 /** @throws Error for malformed bytes. */

@@ -94,11 +94,9 @@ export class WatchedService {
   /** Encodes an update without endpoints. Cached, because thousands of reconnecting watchers need the same one. */
   noticeFrame(kind: NoticeKind, settled: boolean): Uint8Array {
     this.#useSettled(settled);
-    const known = this.#notices.get(kind);
-    if (known !== undefined) return known;
-    const frame = this.#encoder.encode(this.view.notice(kind, settled));
-    this.#notices.set(kind, frame);
-    return frame;
+    return this.#notices.getOrInsertComputed(kind, () =>
+      this.#encoder.encode(this.view.notice(kind, settled)),
+    );
   }
 
   /** Encodes a `resumed` update for a past version; `undefined` if the version is too old. */

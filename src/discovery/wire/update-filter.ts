@@ -100,10 +100,9 @@ function startsNewSet({ kind, chunk }: ResourceUpdate): boolean {
 }
 
 function decode(frame: Uint8Array): ResourceUpdate {
-  const known = decoded.get(frame);
-  if (known !== undefined) return known;
-  const { message } = WatchResponse.decode(frame);
-  invariant(message?.$case === "update", "a frame contains an update");
-  decoded.set(frame, message.value);
-  return message.value;
+  return decoded.getOrInsertComputed(frame, () => {
+    const { message } = WatchResponse.decode(frame);
+    invariant(message?.$case === "update", "a frame contains an update");
+    return message.value;
+  });
 }

@@ -13,9 +13,10 @@ export class BackendSessions {
 
   /** @param server the name that the options verify, and the address */
   connect(server: string, secureContext: SecureContext, options: ConnectionOptions): TLSSocket {
-    const sessions =
-      this.#byTrust.get(secureContext) ?? new BoundedMap<string, Buffer>(MAX_SESSIONS);
-    this.#byTrust.set(secureContext, sessions);
+    const sessions = this.#byTrust.getOrInsertComputed(
+      secureContext,
+      () => new BoundedMap(MAX_SESSIONS),
+    );
     const socket = connect({ ...options, secureContext, session: sessions.get(server) });
     // Node emits this event only after the certificate has been verified.
     socket.on("session", (session: Buffer) => sessions.set(server, session));

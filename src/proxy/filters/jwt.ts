@@ -164,8 +164,6 @@ function keySetOf(
   const url = new URL(spec.jwksUri);
   const inMesh = meshServiceOf(url.hostname, splitServiceKey(service).namespace);
   if (inMesh !== undefined) url.hostname = `${inMesh.service}.${inMesh.namespace}.${MESH_DOMAIN}`;
-  const all = keySets.get(context) ?? new BoundedMap<string, SigningKeyCache>(MAX_KEY_SETS);
-  const keys = all.get(url.href) ?? new SigningKeyCache(url, context);
-  keySets.set(context, all.set(url.href, keys));
-  return keys;
+  const all = keySets.getOrInsertComputed(context, () => new BoundedMap(MAX_KEY_SETS));
+  return all.getOrInsertComputed(url.href, () => new SigningKeyCache(url, context));
 }

@@ -464,10 +464,9 @@ export class Registry {
   }
 
   #foreignGroup(replicaId: string, nowMs: number): RecordLeases {
-    const known = this.foreign.get(replicaId);
-    if (known !== undefined) return known;
-    const group = new LeaseGroup<InstanceRecord>(DEFAULT_LEASE_MS, "", nowMs, replicaId);
-    this.foreign.set(replicaId, group);
-    return group;
+    return this.foreign.getOrInsertComputed(
+      replicaId,
+      () => new LeaseGroup(DEFAULT_LEASE_MS, "", nowMs, replicaId),
+    );
   }
 }

@@ -17,9 +17,7 @@ export class ServiceDirectory {
   add(key: ServiceKey, namespace: string, name: string): RegisteredService {
     const service = new ServiceEntry<InstanceRecord>(key, namespace, name);
     this.byKey.set(key, service);
-    const siblings = this.#byName.get(namespace);
-    if (siblings === undefined) this.#byName.set(namespace, new Map([[name, service]]));
-    else siblings.set(name, service);
+    this.#byName.getOrInsertComputed(namespace, () => new Map()).set(name, service);
     return service;
   }
 

@@ -21,9 +21,7 @@ export function failoverSubset(
   const { routeLabels: labels } = backend;
   if (labels === undefined) return backend.subset;
   if (Object.keys(labels).length === 0) return undefined;
-  const subset = subsets.get(backend) ?? { labels, without: [] };
-  subsets.set(backend, subset);
-  return subset;
+  return subsets.getOrInsertComputed(backend, () => ({ labels, without: [] }));
 }
 
 /** Leaves out the subsets that have the weight 0 or receive mirrored requests, unless the top level selects them. */

@@ -28,13 +28,11 @@ const intersections = new WeakMap<LabelSubset, WeakMap<LabelSubset, LabelSubset>
 /** Selects the instances that are in both subsets. The same arguments give the same object, and so the same balancer. */
 export function narrowSubset(subset: LabelSubset | undefined, limit: LabelSubset): LabelSubset {
   if (subset === undefined) return limit;
-  const known = intersections.get(limit) ?? new WeakMap<LabelSubset, LabelSubset>();
-  const narrowed = known.get(subset) ?? {
+  const known = intersections.getOrInsertComputed(limit, () => new WeakMap());
+  return known.getOrInsertComputed(subset, () => ({
     ...subset,
     except: [...(subset.except ?? []), { labels: {}, without: [], except: [limit] }],
-  };
-  intersections.set(limit, known.set(subset, narrowed));
-  return narrowed;
+  }));
 }
 
 /** Formats labels as `track=canary,version=v2`, sorted by key. */

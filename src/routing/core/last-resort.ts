@@ -41,12 +41,10 @@ export function forwardedLastResortOf(
   const { service, subset, status } = backend;
   if (split.failsWhenEmpty || service === rules.service || !subset || status !== undefined)
     return undefined;
-  const lastResort = forwarded.get(backend) ?? {
+  return forwarded.getOrInsertComputed(backend, () => ({
     ...backend,
     subset: { ...subset, keepsDraining: true },
-  };
-  forwarded.set(backend, lastResort);
-  return lastResort;
+  }));
 }
 
 /** A rule sends requests to a draining instance in `subset` until that subset or an alternative has a healthy instance. */

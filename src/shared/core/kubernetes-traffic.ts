@@ -68,9 +68,7 @@ const parsed = new WeakMap<Metadata, PodTraffic>();
 
 export function trafficOf({ metadata }: { readonly metadata: Metadata }): PodTraffic {
   if (!metadata.has(TRAFFIC_KEY) && !metadata.has(PORTS_KEY)) return NO_TRAFFIC;
-  const traffic = parsed.get(metadata) ?? parse(metadata);
-  parsed.set(metadata, traffic);
-  return traffic;
+  return parsed.getOrInsertComputed(metadata, parse);
 }
 
 function parse(metadata: Metadata): PodTraffic {

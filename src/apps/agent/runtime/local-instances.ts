@@ -447,9 +447,8 @@ export class LocalInstances {
     if (!this.#served.delete(served)) return;
     served.ports.release();
     for (const [service, counts] of totalsOf(served)) {
-      const totals = this.#formerTotals.get(service) ?? emptyOutcomeCounts();
+      const totals = this.#formerTotals.getOrInsertComputed(service, emptyOutcomeCounts);
       for (const outcome of REQUEST_OUTCOMES) totals[outcome] += counts[outcome];
-      this.#formerTotals.set(service, totals);
     }
   }
 

@@ -140,9 +140,7 @@ export class XdsTopics {
     const topic = make(this.#options.discovery.hold(service));
     this.#topics.set(key, topic);
     this.#keys.set(topic, key);
-    const others = this.#byService.get(service);
-    if (others === undefined) this.#byService.set(service, new Set([topic]));
-    else others.add(topic);
+    this.#byService.getOrInsertComputed(service, () => new Set()).add(topic);
     return topic;
   }
 

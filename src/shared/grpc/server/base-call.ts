@@ -34,7 +34,5 @@ function serializeOnce(this: BaseCall, message: unknown): Buffer {
   const { serializeMessage } = Object.getPrototypeOf(this) as BaseCall;
   if (!(message instanceof Uint8Array) || message.length < MIN_SHARED_BYTES)
     return serializeMessage.call(this, message);
-  const bytes = framed.get(message) ?? serializeMessage.call(this, message);
-  framed.set(message, bytes);
-  return bytes;
+  return framed.getOrInsertComputed(message, () => serializeMessage.call(this, message));
 }

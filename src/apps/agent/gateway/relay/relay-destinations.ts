@@ -114,11 +114,9 @@ export class RelayDestinations {
   }
 
   #namesOf({ key }: ServiceEntry, endpoint: Endpoint): readonly string[] {
-    const known = this.#names.get(endpoint);
-    if (known !== undefined) return known;
-    const names = endpoint.ports.map(({ name }) => relayNameOf(key, endpoint.id, name));
-    this.#names.set(endpoint, names);
-    return names;
+    return this.#names.getOrInsertComputed(endpoint, () =>
+      endpoint.ports.map(({ name }) => relayNameOf(key, endpoint.id, name)),
+    );
   }
 
   /** Prefers the replica of the relay's own stream, which is known to respond. */

@@ -40,11 +40,10 @@ export class RecentInstanceTraffic {
     if (nowMs < this.#fromMs) return;
     const byId = this.#window.current(nowMs)[side];
     for (const { id, succeeded, failed, cancelled, inFlight } of endpoints) {
-      const use = byId.get(id) ?? { ended: 0, failed: 0, openSeconds: 0 };
+      const use = byId.getOrInsert(id, { ended: 0, failed: 0, openSeconds: 0 });
       use.ended += succeeded + failed + cancelled;
       use.failed += failed;
       use.openSeconds += inFlight;
-      byId.set(id, use);
     }
   }
 

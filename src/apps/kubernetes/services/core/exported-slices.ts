@@ -147,9 +147,8 @@ function groupsOf(
     for (const ip of ipsOf(endpoint, addressesOf)) {
       const addressType = ip.includes(":") ? "IPv6" : "IPv4";
       const id = `${addressType} ${ports.map(({ name, port }) => `${name}:${port}`)}`;
-      const group = groups.get(id) ?? { addressType, ports, endpoints: new Map() };
+      const group = groups.getOrInsert(id, { addressType, ports, endpoints: new Map() });
       group.endpoints.set(ip, { addresses: [ip], conditions, ...(zone && { zone }) });
-      groups.set(id, group);
     }
   }
   return groups;

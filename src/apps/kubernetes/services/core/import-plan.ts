@@ -107,8 +107,7 @@ export class ImportPlanner {
       if (siblings?.delete(key) && siblings.size === 0) this.#slices.delete(former.service);
     }
     if (slice !== undefined) {
-      const siblings = this.#slices.get(slice.service) ?? new Map<string, CachedSlice>();
-      this.#slices.set(slice.service, siblings.set(key, slice));
+      this.#slices.getOrInsertComputed(slice.service, () => new Map()).set(key, slice);
     }
     const isAlike =
       slice?.service === former?.service &&
@@ -220,8 +219,7 @@ export class ImportPlanner {
 
   #waits(service: ServiceKey, name: string, nowMs: number): boolean {
     const key = instanceEntryKey(service, name);
-    const wait = this.#waiting.get(key) ?? { service, name, untilMs: nowMs + POD_WAIT_MS };
-    this.#waiting.set(key, wait);
+    const wait = this.#waiting.getOrInsert(key, { service, name, untilMs: nowMs + POD_WAIT_MS });
     return nowMs < wait.untilMs;
   }
 

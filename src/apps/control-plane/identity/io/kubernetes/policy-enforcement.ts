@@ -37,13 +37,12 @@ export class PolicyEnforcement {
   /** Waits for the first test of a port, so that a pod's move to another replica does not change its health. */
   async isClosed(host: string, port: number): Promise<boolean> {
     const key = `${host} ${port}`;
-    const tested = this.#ports.get(key) ?? {
+    const tested = this.#ports.getOrInsertComputed(key, () => ({
       firstTest: this.#test(key, { kind: "tcp", host, port }),
       failures: MAX_FAILURES,
       askedAtMs: 0,
-    };
+    }));
     tested.askedAtMs = this.#clock.nowMs();
-    this.#ports.set(key, tested);
     await tested.firstTest;
     return tested.failures >= MAX_FAILURES;
   }
