@@ -14,6 +14,7 @@ import type { LocalStatus } from "../shared/core/status-report.ts";
 import { VersionVector } from "../shared/core/version-vector.ts";
 import type { Destination } from "../shared/grpc/client/destination.ts";
 import { repeatTogether } from "../shared/timing/repeat.ts";
+import { waitForEvent } from "../shared/timing/wait-for-event.ts";
 import { ReportBatcher } from "../telemetry/core/report-batcher.ts";
 import type { AgentTapRequest, AgentTapResponse } from "../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
@@ -160,12 +161,8 @@ export class EndpointWatch {
     if (stream !== undefined) {
       this.#acks.flush();
       sendTraffic(stream, this.#batcher.flush());
-      await new Promise<void>((resolve) => {
-        const cancel = this.#options.clock.after(GOODBYE_MS, () => resolve());
-        this.#goodbye = () => {
-          cancel();
-          resolve();
-        };
+      await waitForEvent(this.#options.clock, GOODBYE_MS, (ended) => {
+        this.#goodbye = ended;
         stream.goodbye();
       });
     }

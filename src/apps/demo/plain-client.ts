@@ -1,4 +1,5 @@
-import { get, Agent as HttpAgent } from "node:http";
+import { get, Agent as HttpAgent, type IncomingMessage } from "node:http";
+import { text } from "node:stream/consumers";
 
 /** Calls services by name through an agent, like any HTTP client that honours `http_proxy`. */
 export class PlainClient {
@@ -11,30 +12,22 @@ export class PlainClient {
   }
 
   /** Sends a GET request to a service. @returns the response body. Rejects unless the status is 200. */
-  ask(service: string): Promise<string> {
+  async ask(service: string): Promise<string> {
     const { hostname, port } = this.#proxy;
     const host = `${service}.weir`;
-    return new Promise((resolve, reject) => {
-      const options = {
-        hostname,
-        port,
-        agent: this.#agent,
-        path: `http://${host}/`,
-        headers: { host },
-      };
-      const request = get(options, (response) => {
-        let text = "";
-        response.setEncoding("utf8").on("error", reject);
-        response.on("data", (piece: string) => {
-          text += piece;
-        });
-        response.on("end", () => {
-          if (response.statusCode === 200) resolve(text);
-          else reject(new Error(text));
-        });
-      });
-      request.on("error", reject);
+    const request = get({
+      hostname,
+      port,
+      agent: this.#agent,
+      path: `http://${host}/`,
+      headers: { host },
     });
+    const response = await new Promise<IncomingMessage>((resolve, reject) =>
+      request.on("response", resolve).on("error", reject),
+    );
+    const body = await text(response);
+    if (response.statusCode !== 200) throw new Error(body);
+    return body;
   }
 
   close(): void {

@@ -2,6 +2,7 @@ import { DISCONNECT_GRACE_MS } from "../../discovery/core/drain-state/drain-barr
 import { errorMessage } from "../../shared/core/mesh-error.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
+import { waitForEvent } from "../../shared/timing/wait-for-event.ts";
 import { planChanges, type ServerChange } from "./core/plan-changes.ts";
 import { type HaproxyServer, isOwnServer, type ObservedServer } from "./core/server.ts";
 import type { HaproxyRuntimeApi } from "./haproxy.ts";
@@ -169,12 +170,8 @@ export class BackendReconciler {
 
   async #pause(delayMs: number): Promise<void> {
     if (this.#isWoken) return;
-    await new Promise<void>((resolve) => {
-      const cancel = this.#options.clock.after(delayMs, resolve);
-      this.#wake = () => {
-        cancel();
-        resolve();
-      };
+    await waitForEvent(this.#options.clock, delayMs, (wake) => {
+      this.#wake = wake;
     });
   }
 }

@@ -12,10 +12,10 @@ import { serviceKey } from "../../shared/core/names.ts";
 import type { Random } from "../../shared/core/random.ts";
 import { NO_INSTANCE_RESULT } from "../../shared/core/request-outcome.ts";
 import type { Log } from "../../shared/log/log.ts";
+import { abortable } from "../../shared/timing/abortable.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { ignoredSettingsLogger } from "./ignored-settings.ts";
 import { Pick } from "./pick.ts";
-import { abortable } from "./waiting.ts";
 
 /** The default pick timeout: long enough for two round trips and a reconnect. */
 const DEFAULT_TIMEOUT_MS = 2_000;

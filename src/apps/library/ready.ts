@@ -1,9 +1,9 @@
 import type { ConnectionChange } from "../../client/connection-loop.ts";
 import type { DataPlane } from "../../proxy/data-plane.ts";
 import { MeshError, type MeshErrorCode } from "../../shared/core/mesh-error.ts";
+import { abortable } from "../../shared/timing/abortable.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import type { MeshConfig } from "./options.ts";
-import { abortable } from "./waiting.ts";
 
 export interface ReadyOptions {
   readonly plane: DataPlane;

@@ -7,12 +7,12 @@ import type { RegistrationView } from "../../client/local-registration.ts";
 import type { DataPlane } from "../../proxy/data-plane.ts";
 import type { Port } from "../../shared/core/instance.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
+import { abortable } from "../../shared/timing/abortable.ts";
 import { pause } from "../../shared/timing/pause.ts";
 import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
 import { DRAIN_BUDGET_MS, Registration } from "./registration.ts";
 import type { ServedInstance } from "./served-instance.ts";
 import type { PortRequestCounters } from "./served-ports.ts";
-import { abortable } from "./waiting.ts";
 import { type SharedInstance, WAITING_SYNC_MS } from "./workers/shared-instance.ts";
 
 /** Longer than the control plane's 5 s watchdog, but shorter than a deployment's startup timeout. */

@@ -1,13 +1,14 @@
-import { parseJsonOrUndefined } from "../core/parse-json.ts";
 import type { Agent, IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import { MeshError, type MeshErrorCode } from "../core/mesh-error.ts";
+import { parseJsonOrUndefined } from "../core/parse-json.ts";
 import { truncateText } from "../core/text.ts";
 import { parseRetryAfterMs } from "../http/retry-after.ts";
 import { errorText } from "../network/error-text.ts";
 import { connectThroughProxy } from "../network/proxy-tunnel.ts";
 import type { Clock } from "../timing/clock.ts";
+import { pause } from "../timing/pause.ts";
 import type { ClientCertificate } from "../tls/certificates.ts";
 import { clientSecureContext } from "../tls/client-context.ts";
 import type { KubernetesKind } from "./core/object.ts";
@@ -159,7 +160,7 @@ export class KubeApiConnection {
       const isRetried =
         code === 429 || (code >= 500 && retryAfterMs > 0 && !request.isRepeatedByCaller);
       if (code === 401 && refused === undefined) refused = credential;
-      else if (isRetried && retries < MAX_RETRIES) await this.#wait(retryAfterMs || 1_000);
+      else if (isRetried && retries < MAX_RETRIES) await pause(this.#clock, retryAfterMs || 1_000);
       else throw statusError({ code, message }, retryAfterMs);
     }
   }
@@ -173,10 +174,6 @@ export class KubeApiConnection {
 
   close(): void {
     this.#agent.destroy();
-  }
-
-  #wait(delayMs: number): Promise<void> {
-    return new Promise((resolve) => void this.#clock.after(delayMs, resolve));
   }
 
   async #send(

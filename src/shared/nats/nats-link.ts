@@ -2,6 +2,7 @@ import { DebugEvents, ErrorCode, Events, type NatsConnection, type Status } from
 import { Backoff } from "../core/backoff.ts";
 import type { Random } from "../core/random.ts";
 import type { Clock } from "../timing/clock.ts";
+import { waitForEvent } from "../timing/wait-for-event.ts";
 import type { BusProblem } from "./bus.ts";
 import { explainNatsError } from "./nats-problem.ts";
 import type { NatsServer } from "./nats-settings.ts";
@@ -172,14 +173,10 @@ export class NatsLink {
     }
   }
 
-  #pause(): Promise<void> {
-    if (this.#isClosed) return Promise.resolve();
-    return new Promise((resolve) => {
-      const cancel = this.#options.clock.after(this.#backoff.nextMs(), resolve);
-      this.#wake = () => {
-        cancel();
-        resolve();
-      };
+  async #pause(): Promise<void> {
+    if (this.#isClosed) return;
+    await waitForEvent(this.#options.clock, this.#backoff.nextMs(), (wake) => {
+      this.#wake = wake;
     });
   }
 }

@@ -1,3 +1,5 @@
+import { abortable } from "../timing/abortable.ts";
+
 /**
  * Collects the cleanup steps of everything that a program opens. A failed start and a normal stop run the same steps,
  * so their cleanup cannot differ.
@@ -35,15 +37,8 @@ export class CleanupStack {
    * @throws the step's error, or the reason of `signal`
    */
   async waitFor(step: Promise<unknown>): Promise<void> {
-    const { signal } = this;
-    const interrupted = Promise.withResolvers<void>();
-    const interrupt = (): void => interrupted.resolve();
-    if (signal?.aborted) interrupt();
-    signal?.addEventListener("abort", interrupt);
-    await Promise.race([step, interrupted.promise]).finally(() =>
-      signal?.removeEventListener("abort", interrupt),
-    );
-    signal?.throwIfAborted();
+    await abortable(step, this.signal);
+    this.signal?.throwIfAborted();
   }
 
   /**

@@ -1,3 +1,4 @@
+import { waitForEvent } from "../../../../../shared/timing/wait-for-event.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import type { Clock } from "../../../../../shared/timing/clock.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
@@ -35,15 +36,12 @@ export class TrustLongPolls {
     if (known < this.#members.trust.version || signal.aborted) return;
     if ((this.#counts.get(holder) ?? 0) >= MAX_A_HOLDER)
       throw new MeshError("LIMIT_REACHED", `holder ${holder} already waits ${MAX_A_HOLDER} times`);
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const end = (): void => resolve();
-    const cancel = this.#clock.after(WAIT_MS, end);
-    signal.addEventListener("abort", end);
-    this.#waiting.set(end, known);
     this.#count(holder, 1);
-    await promise;
-    cancel();
-    this.#waiting.delete(end);
+await waitForEvent(this.#clock, WAIT_MS, (end) => {
+signal.addEventListener("abort", end);
+this.#waiting.set(end, known);
+return () => this.#waiting.delete(end);
+});
     this.#count(holder, -1);
   }
 
