@@ -123,9 +123,9 @@ export class Upstreams {
     this.#capture.stopChecking();
   }
 
-  stop(): void {
+  stop(): Promise<void> {
     this.hosts?.remove();
-    this.#capture.stop();
+    return this.#capture.stop();
   }
 
   #prepareNames(

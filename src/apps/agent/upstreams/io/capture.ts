@@ -1,4 +1,3 @@
-import { spawnSync } from "node:child_process";
 import { CAPTURE_PORT } from "../../../../routing/core/upstream-places.ts";
 import type { HostPort } from "../../../../shared/core/host-port.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
@@ -7,7 +6,7 @@ import type { Log } from "../../../../shared/log/log.ts";
 import { tcpProber } from "../../../../shared/probe/tcp-prober.ts";
 import { SerialQueue } from "../../../../shared/timing/serial-queue.ts";
 import type { ConfigChange } from "../../runtime/change.ts";
-import { systemProgram } from "../../runtime/io/network-program.ts";
+import { runNetworkProgram } from "../../runtime/io/network-program.ts";
 import {
   type CaptureOptions,
   type CaptureRules,
@@ -32,7 +31,7 @@ export class CaptureRuleManager {
   #options: CaptureOptions | undefined;
   #rules: CaptureRules | undefined;
   /** Removes the nftables rules; `undefined` if `weir capture` installed them instead of this process. */
-  #remove: (() => void) | undefined;
+  #remove: (() => Promise<unknown>) | undefined;
   /** Serializes changes and checks, so that a check never restores rules that a reload is replacing. */
   readonly #work = new SerialQueue();
   #timer: NodeJS.Timeout | undefined;
@@ -94,16 +93,16 @@ export class CaptureRuleManager {
   }
 
   /** Removes the rules that this process has set. */
-  stop(): void {
+  async stop(): Promise<void> {
     this.#isStopped = true;
     this.stopChecking();
-    this.#remove?.();
+    await this.#work.run(async () => this.#remove?.());
   }
 
   async #set(rules: CaptureRules): Promise<void> {
     this.#remove = await applyCaptureRules(rules);
     this.#rules = rules;
-    if (this.#isStopped) this.#remove?.();
+    if (this.#isStopped) await this.#remove?.();
   }
 
   #checkLater(): void {
@@ -137,24 +136,31 @@ export class CaptureRuleManager {
  * none
  * @throws MeshError
  */
-export async function applyCaptureRules(rules: CaptureRules): Promise<(() => void) | undefined> {
-  const { output, problem } = nft(["--echo", "--handle", "--file", "-"], rules.script);
+export async function applyCaptureRules(
+  rules: CaptureRules,
+): Promise<(() => Promise<unknown>) | undefined> {
+  let why = "the rules have no effect";
+  const output = await nft(["--echo", "--handle", "--file", "-"], rules.script).catch(
+    (error: Error) => {
+      why = error.message;
+      return "";
+    },
+  );
   if (!(await isInForce(rules))) {
-    const why = problem ?? "the rules have no effect";
     throw new MeshError(
       "INVALID_ARGUMENT",
       `--capture cannot set its rules: ${why}. It needs Linux, the package nftables and NET_ADMIN. Or run \`weir capture\` with the same settings as root, before the agent`,
     );
   }
   const handle = [...output.matchAll(/^add table inet \S+ # handle (\d+)/gm)].at(-1)?.[1];
-  return handle ? () => void nft(["delete", "table", "inet", "handle", handle]) : undefined;
+  // The deletion fails if a newer agent has replaced the table.
+  return handle
+    ? () => nft(["delete", "table", "inet", "handle", handle]).catch(() => "")
+    : undefined;
 }
 
-function nft(args: readonly string[], input = ""): { output: string; problem: string | undefined } {
-  const program = systemProgram("nft");
-  const { status, stdout, stderr, error } = spawnSync(program, args, { input, encoding: "utf8" });
-  const problem = stderr ? `nft says ${stderr.trim().split("\n")[0]}` : error?.message;
-  return status === 0 ? { output: stdout, problem: undefined } : { output: "", problem };
+function nft(args: readonly string[], input?: string): Promise<string> {
+  return runNetworkProgram("nft", args, input, (why) => why);
 }
 
 async function isInForce({ proofAddress: host }: CaptureRules): Promise<boolean> {
