@@ -4,6 +4,7 @@ import type { ServiceView } from "../discovery/core/service-view.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { Follower } from "../discovery/follower.ts";
 import type { Endpoint } from "../shared/core/endpoint.ts";
+import { addToCount } from "../shared/core/event-counter.ts";
 import type { ServiceKey } from "../shared/core/names.ts";
 import { hasMeshCertificate, type Principal } from "../shared/listener/authorizer.ts";
 import type { Clock } from "../shared/timing/clock.ts";
@@ -86,14 +87,12 @@ export class ServedLists implements DrainCondition, Follower {
     const presence = this.#presenceAt(view, target, place);
     presence.openCount++;
     const open = this.#open.getOrInsertComputed(target, () => new Map<ReaderKind, number>());
-    open.set(kind, (open.get(kind) ?? 0) + 1);
+    addToCount(open, kind, 1);
     return () => {
       presence.openCount--;
       const untilMs = this.#options.clock.nowMs() + this.#cacheMsOf(kind);
       presence.cachedUntilMs = Math.max(presence.cachedUntilMs, untilMs);
-      const count = (open.get(kind) ?? 0) - 1;
-      if (count > 0) open.set(kind, count);
-      else open.delete(kind);
+      addToCount(open, kind, -1);
       if (open.size === 0) this.#open.delete(target);
       this.#add(kind, target, this.#options.discovery.version);
     };

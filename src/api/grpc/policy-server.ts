@@ -1,13 +1,12 @@
 import type { Policy, PolicyServiceServer } from "../../gen/weir/v1/policy.ts";
 import type { ServicePolicy } from "../../routing/core/service-policy.ts";
 import { policyRevisionToWire, policyToWire } from "../../routing/policy-wire.ts";
-import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { checkRegistrationId } from "../../shared/core/validate-names.ts";
 import { invalidArgument } from "../../shared/core/violations.ts";
 import { unaryHandler } from "../../shared/grpc/server/handler.ts";
 import { safeIntegerFromWire } from "../../shared/wire/parts.ts";
 import type { PolicyChangeInput, PolicyService } from "../policy-service.ts";
-import { pageFromWire, serviceNameFromWire } from "./lease-keys.ts";
+import { pageFromWire, serviceKeyFromWire, serviceNameFromWire } from "./lease-keys.ts";
 
 interface ChangeFields {
   readonly etag: string;
@@ -23,33 +22,27 @@ export function policyHandlers(policies: PolicyService): PolicyServiceServer {
       return { policy: policyToWire(stored), warning: policies.warning };
     }),
     getPolicy: unaryHandler((request, { principal }) => ({
-      policy: policyToWire(policies.get(principal, keyFromWire(request))),
+      policy: policyToWire(policies.get(principal, serviceKeyFromWire(request))),
     })),
     listPolicies: unaryHandler((request, { principal }) => {
       const page = policies.list(principal, request.namespace, pageFromWire(request));
       return { policies: page.items.map(policyToWire), nextPageToken: page.nextPageToken };
     }),
     deletePolicy: unaryHandler(async (request, { principal }) => {
-      await policies.delete(principal, keyFromWire(request), changeFromWire(request));
+      await policies.delete(principal, serviceKeyFromWire(request), changeFromWire(request));
       return {};
     }),
     listPolicyRevisions: unaryHandler(async (request, { principal }) => {
-      const history = await policies.history(principal, keyFromWire(request));
+      const history = await policies.history(principal, serviceKeyFromWire(request));
       return { revisions: history.map(policyRevisionToWire) };
     }),
     rollbackPolicy: unaryHandler(async (request, { principal }) => {
-      const key = keyFromWire(request);
+      const key = serviceKeyFromWire(request);
       const revision = safeIntegerFromWire(request.revision, "revision");
       const stored = await policies.rollback(principal, key, revision, changeFromWire(request));
       return { policy: policyToWire(stored), warning: policies.warning };
     }),
   };
-}
-
-/** @throws MeshError INVALID_ARGUMENT naming the field */
-function keyFromWire(name: { readonly namespace: string; readonly service: string }): ServiceKey {
-  const { namespace, service } = serviceNameFromWire(name);
-  return serviceKey(namespace, service);
 }
 
 /** Validates only the name; the store validates the settings. @throws MeshError INVALID_ARGUMENT */

@@ -14,3 +14,10 @@ export class EventCounter<Kind extends string> {
     this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + count);
   }
 }
+
+/** Changes a count, and deletes it at 0, so that the map holds only the keys in use. */
+export function addToCount<Key>(counts: Map<Key, number>, key: Key, change: number): void {
+  const count = (counts.get(key) ?? 0) + change;
+  if (count > 0) counts.set(key, count);
+  else counts.delete(key);
+}

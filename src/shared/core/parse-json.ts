@@ -5,3 +5,7 @@ export function parseJsonOrUndefined(text: string): unknown {
     return undefined;
   }
 }
+
+export function isJsonObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

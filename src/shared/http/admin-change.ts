@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import { checkJsonLimits } from "../core/json-limits.ts";
-import { parseJsonOrUndefined } from "../core/parse-json.ts";
+import { isJsonObject, parseJsonOrUndefined } from "../core/parse-json.ts";
 import { invalidArgument } from "../core/violations.ts";
 import type { AdminHosts } from "./admin-hosts.ts";
 import type { AdminPostRequest } from "./admin-http.ts";
@@ -40,9 +40,7 @@ export async function readJsonObjectBody(
   }
   if (size > MAX_BODY_BYTES) throw wrongBody(`is longer than ${MAX_BODY_BYTES} bytes`);
   const fields = parsed(Buffer.concat(pieces).toString());
-  if (typeof fields === "object" && fields !== null && !Array.isArray(fields)) {
-    return fields as AdminPostRequest["fields"];
-  }
+  if (isJsonObject(fields)) return fields;
   throw wrongBody('is not a JSON object, such as {"service": "orders"}');
 }
 

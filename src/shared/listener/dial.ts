@@ -1,4 +1,5 @@
 import { connect, type LookupFunction, type Socket, type TcpSocketConnectOpts } from "node:net";
+import { addToCount } from "../core/event-counter.ts";
 import { joinHostPort, splitHostPort } from "../core/host-port.ts";
 import type { Address } from "../core/instance.ts";
 import { lookupHost } from "../network/host-lookup.ts";
@@ -48,13 +49,11 @@ export function dialInTurn(
 
 /** Prevents this process from dialling one of its own forwarding ports, which would loop. */
 export function blockSelfDial(address: string): void {
-  OWN_PORTS.set(address, (OWN_PORTS.get(address) ?? 0) + 1);
+  addToCount(OWN_PORTS, address, 1);
 }
 
 export function unblockSelfDial(address: string): void {
-  const left = (OWN_PORTS.get(address) ?? 0) - 1;
-  if (left > 0) OWN_PORTS.set(address, left);
-  else OWN_PORTS.delete(address);
+  addToCount(OWN_PORTS, address, -1);
 }
 
 /** Returns a DNS lookup that rejects the agent's own ports, to which the application's hosts file may point. */

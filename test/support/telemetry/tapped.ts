@@ -31,6 +31,7 @@ export function aServiceCounters(attempts: Readonly<Record<string, number>>): Se
     succeeded: count,
     failed: 0,
     latencyCounts: [count],
+    latencyLowerCounts: [],
   });
   const endpoints = Object.entries(attempts).map(([id, count]) => ({
     id,

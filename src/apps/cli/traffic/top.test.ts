@@ -18,6 +18,7 @@ function countersAt(second: number): TrafficCounters {
     succeeded: each * second,
     failed: 0,
     latencyCounts: [each * second],
+    latencyLowerCounts: [],
   });
   const endpoint = (id: string, each: number) => ({
     id,

@@ -10,7 +10,14 @@ function trafficBetween(before: TrafficCounters, after: TrafficCounters): Servic
   return trafficRates(counterDeltas(before, after), after.latencyBoundsMs);
 }
 
-const IDLE = { inFlight: 0, begun: 0, succeeded: 0, failed: 0, latencyCounts: [] };
+const IDLE = {
+  inFlight: 0,
+  begun: 0,
+  succeeded: 0,
+  failed: 0,
+  latencyCounts: [],
+  latencyLowerCounts: [],
+};
 
 function endpoint(id: string, more: Partial<EndpointCounters> = {}): EndpointCounters {
   return { id, registrationId: "1", weight: 100, ejected: "", ...IDLE, ...more };

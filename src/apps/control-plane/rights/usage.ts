@@ -1,5 +1,6 @@
 import type { InstanceRecord } from "../../../registry/core/record.ts";
 import type { RegistryObserver } from "../../../registry/core/registry-listener.ts";
+import { addToCount } from "../../../shared/core/event-counter.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { TokenBucket } from "../../../shared/core/token-bucket.ts";
 import type { Quotas } from "./core/rulebook.ts";
@@ -24,12 +25,12 @@ export class QuotaUsage implements RegistryObserver {
     this.removed(record);
     if (owner === undefined) return;
     this.#owners.set(record, owner);
-    add(this.#instances, owner, 1);
+    addToCount(this.#instances, owner, 1);
   }
 
   removed(record: InstanceRecord): void {
     const owner = this.#owners.get(record);
-    if (owner !== undefined) add(this.#instances, owner, -1);
+    if (owner !== undefined) addToCount(this.#instances, owner, -1);
     this.#owners.delete(record);
   }
 
@@ -42,7 +43,7 @@ export class QuotaUsage implements RegistryObserver {
   }
 
   countStream(id: string, change: 1 | -1): void {
-    add(this.#streams, id, change);
+    addToCount(this.#streams, id, change);
   }
 
   /** @returns 0 if the request may proceed, otherwise the milliseconds to wait */
@@ -70,10 +71,4 @@ export function quotaExceededError(
     quota: { subject: id, description },
     retryAfterMs,
   });
-}
-
-function add(counts: Map<string, number>, id: string, change: number): void {
-  const count = (counts.get(id) ?? 0) + change;
-  if (count > 0) counts.set(id, count);
-  else counts.delete(id);
 }

@@ -10,9 +10,9 @@ import {
 import { consulNameToServiceName } from "../../../shared/core/consul-names.ts";
 import type { Metadata } from "../../../shared/core/instance.ts";
 import { jsonText } from "../../../shared/core/json-limits.ts";
+import { isJsonObject } from "../../../shared/core/parse-json.ts";
 import {
   type EntryFormat,
-  isObject,
   jsonObject,
   validHostPort,
   WATCHING_CLIENT_MS,
@@ -59,7 +59,7 @@ export const CONSUL_FORMAT: EntryFormat = {
     const entry = jsonObject(value);
     const place = validHostPort(entry?.["Address"], entry?.["Port"]);
     if (entry === undefined || place === undefined || entry["Kind"]) return undefined;
-    const meta = isObject(entry["Meta"]) ? Object.entries(entry["Meta"]) : [];
+    const meta = isJsonObject(entry["Meta"]) ? Object.entries(entry["Meta"]) : [];
     const metadata = new Map([
       ...meta
         .filter(([key]) => !isReservedConsulKey(key))

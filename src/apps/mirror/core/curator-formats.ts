@@ -1,8 +1,8 @@
 import { DEFAULT_WEIGHT, type Port } from "../../../shared/core/instance.ts";
 import { SECURE_PORT } from "../../../shared/core/mirrored-instance.ts";
+import { isJsonObject } from "../../../shared/core/parse-json.ts";
 import {
   type EntryFormat,
-  isObject,
   isPortNumber,
   type JsonFields,
   jsonObject,
@@ -90,12 +90,12 @@ export function curatorNode(
 }
 
 export function payloadOf(node: JsonFields | undefined): JsonFields {
-  return isObject(node?.["payload"]) ? node["payload"] : {};
+  return isJsonObject(node?.["payload"]) ? node["payload"] : {};
 }
 
 export function payloadMetadataOf(node: JsonFields | undefined): JsonFields {
   const { metadata } = payloadOf(node);
-  return isObject(metadata) ? metadata : {};
+  return isJsonObject(metadata) ? metadata : {};
 }
 
 function placeOf(node: JsonFields = {}): Omit<StoredInstance, "metadata"> | undefined {

@@ -1,9 +1,9 @@
 import { isBehindAgent } from "../../../shared/core/agent-labels.ts";
 import { DEFAULT_WEIGHT, type Port } from "../../../shared/core/instance.ts";
+import { isJsonObject } from "../../../shared/core/parse-json.ts";
 import { curatorNode, payloadMetadataOf } from "./curator-formats.ts";
 import {
   type EntryFormat,
-  isObject,
   isPortNumber,
   jsonObject,
   jsonValue,
@@ -103,7 +103,9 @@ function endpointsIn(text: unknown): readonly DubboEndpoint[] | undefined {
 }
 
 function isEndpoint(value: unknown): value is DubboEndpoint {
-  return isObject(value) && isPortNumber(value["port"]) && typeof value["protocol"] === "string";
+  return (
+    isJsonObject(value) && isPortNumber(value["port"]) && typeof value["protocol"] === "string"
+  );
 }
 
 function portOf({ port, protocol }: DubboEndpoint): Port {

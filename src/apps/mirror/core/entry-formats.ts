@@ -1,4 +1,5 @@
 import { formatAddress, NO_METADATA } from "../../../shared/core/instance.ts";
+import { isJsonObject } from "../../../shared/core/parse-json.ts";
 import { CONSUL_FORMAT } from "./consul-format.ts";
 import { CURATOR_FORMAT, payloadOf, SPRING_FORMAT, SPRING_PAYLOAD } from "./curator-formats.ts";
 import { DUBBO_FORMAT, DUBBO_PAYLOAD } from "./dubbo-format.ts";
@@ -7,7 +8,6 @@ import { KRATOS_FORMAT } from "./kratos-format.ts";
 import {
   addressOf,
   type EntryFormat,
-  isObject,
   jsonObject,
   parseStoredHostPort,
   readMetadata,
@@ -62,7 +62,7 @@ const SERVERSET: EntryFormat = {
     const entry = jsonObject(value);
     const endpoint = entry?.["serviceEndpoint"];
     const isAlive = (entry?.["status"] ?? "ALIVE") === "ALIVE";
-    const place = isObject(endpoint) && validHostPort(endpoint["host"], endpoint["port"]);
+    const place = isJsonObject(endpoint) && validHostPort(endpoint["host"], endpoint["port"]);
     return place
       ? { ...place, metadata: NO_METADATA, ...(!isAlive && { isDown: true }) }
       : undefined;

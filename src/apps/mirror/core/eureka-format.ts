@@ -4,11 +4,11 @@ import {
 } from "../../../shared/core/eureka-metadata.ts";
 import type { Metadata } from "../../../shared/core/instance.ts";
 import { jsonText } from "../../../shared/core/json-limits.ts";
+import { isJsonObject } from "../../../shared/core/parse-json.ts";
 import { checkAddress } from "../../../shared/core/validate-address.ts";
 import {
   addressOf,
   type EntryFormat,
-  isObject,
   jsonObject,
   validHostPort,
   WATCHING_CLIENT_MS,
@@ -27,7 +27,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 /** The output is canonical and has no time-dependent fields, so that instances can be compared. */
 export function serializeEurekaInstance(fields: Fields): string {
-  const metadata = isObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
+  const metadata = isJsonObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
   return JSON.stringify({
     ...textsIn(fields),
     status: fields["status"],
@@ -52,7 +52,7 @@ export const EUREKA_FORMAT: EntryFormat = {
     const isTls = plain["@enabled"] !== "true";
     const place = validHostPort(hostOf(fields), (isTls ? secure : plain).$);
     if (place === undefined || (isTls && secure["@enabled"] !== "true")) return undefined;
-    const pairs = isObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
+    const pairs = isJsonObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
     const texts = Object.fromEntries(pairs.map(([key, one]) => [key, jsonText(one)]));
     const metadata = encodeEurekaMetadata(texts, textsIn(fields));
     return { ...place, isTls, metadata, isDown: fields["status"] !== "UP" };
@@ -60,7 +60,7 @@ export const EUREKA_FORMAT: EntryFormat = {
   write({ host, port, isTls = false, metadata }, name, service) {
     const { pairs, text } = decodeEurekaMetadata(metadata);
     const { metadata: others, ...kept } = jsonObject(text) ?? {};
-    const all = Object.entries({ ...pairs, ...(isObject(others) ? others : {}) });
+    const all = Object.entries({ ...pairs, ...(isJsonObject(others) ? others : {}) });
     const vip = service.toLowerCase();
     return serializeEurekaInstance({
       hostName: host,
@@ -102,6 +102,6 @@ function textsIn(fields: Fields): Record<string, string> {
 }
 
 function portOf(value: unknown): { readonly $: number; readonly "@enabled": string } {
-  const port = isObject(value) ? value : {};
+  const port = isJsonObject(value) ? value : {};
   return { $: Number(jsonText(port["$"])), "@enabled": jsonText(port["@enabled"]) };
 }

@@ -5,11 +5,11 @@ import {
   type Protocol,
 } from "../../../shared/core/instance.ts";
 import { isTlsPort } from "../../../shared/core/mirrored-instance.ts";
+import { isJsonObject } from "../../../shared/core/parse-json.ts";
 import {
   addressOf,
   type EntryFormat,
   type InstanceHostPort,
-  isObject,
   jsonObject,
   labelsToExport,
   parseStoredHostPort,
@@ -43,7 +43,7 @@ export const KRATOS_FORMAT: EntryFormat = {
     const [first] = all;
     if (first === undefined) return undefined;
     const ports = all.flatMap(({ host, ...port }) => (host === first.host ? [port] : []));
-    const pairs = isObject(metadata) ? metadata : {};
+    const pairs = isJsonObject(metadata) ? metadata : {};
     return {
       host: first.host,
       port: first.port,

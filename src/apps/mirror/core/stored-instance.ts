@@ -1,4 +1,3 @@
-import { parseJsonOrUndefined } from "../../../shared/core/parse-json.ts";
 import type { TrafficKind } from "../../../routing/core/port-choice.ts";
 import { parseHostPort } from "../../../shared/core/host-port.ts";
 import {
@@ -9,6 +8,7 @@ import {
   type Port,
 } from "../../../shared/core/instance.ts";
 import { exceededJsonLimit } from "../../../shared/core/json-limits.ts";
+import { isJsonObject, parseJsonOrUndefined } from "../../../shared/core/parse-json.ts";
 import { utf8Length } from "../../../shared/core/text.ts";
 import {
   MAX_METADATA_BYTES,
@@ -103,11 +103,7 @@ export function jsonValue(text: string): unknown {
 
 export function jsonObject(text: string): JsonFields | undefined {
   const value = jsonValue(text);
-  return isObject(value) ? value : undefined;
-}
-
-export function isObject(value: unknown): value is JsonFields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
+  return isJsonObject(value) ? value : undefined;
 }
 
 const KEY = /^[A-Za-z0-9._/-]{1,63}$/;
@@ -121,7 +117,7 @@ const INTERNAL_LABEL = /^(weir|mirrored)-/;
 
 /** Extracts the entries that fit in Weir's metadata: strings, numbers and booleans. */
 export function readMetadata(value: unknown): Pick<StoredInstance, "metadata" | "omittedKeys"> {
-  if (!isObject(value)) return { metadata: NO_METADATA };
+  if (!isJsonObject(value)) return { metadata: NO_METADATA };
   const metadata = new Map<string, string>();
   const omittedKeys: string[] = [];
   let bytes = 0;

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { jsonText } from "../../../../shared/core/json-limits.ts";
+import { isJsonObject } from "../../../../shared/core/parse-json.ts";
 
 /** Also accepts numbers and booleans, which clients use interchangeably with strings. */
 const text = z.union([z.string(), z.number().transform(String), z.boolean().transform(String)], {
@@ -30,11 +31,13 @@ const port = z.union(
 );
 
 /** Drops the `@class` key that Java clients add to an empty map. */
-const pairs = z.custom<Record<string, unknown>>(isObject, "must be an object").transform((sent) => {
-  const texts: Record<string, string> = {};
-  for (const key in sent) if (key !== "@class") texts[key] = jsonText(sent[key]);
-  return texts;
-});
+const pairs = z
+  .custom<Record<string, unknown>>(isJsonObject, "must be an object")
+  .transform((sent) => {
+    const texts: Record<string, string> = {};
+    for (const key in sent) if (key !== "@class") texts[key] = jsonText(sent[key]);
+    return texts;
+  });
 
 /**
  * The instance fields that Eureka clients send. Only these are served back, in normalized form, because one invalid
@@ -72,7 +75,3 @@ export const eurekaFieldsSchema = z
   .partial();
 
 export type EurekaFields = z.infer<typeof eurekaFieldsSchema>;
-
-function isObject(value: unknown): boolean {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}

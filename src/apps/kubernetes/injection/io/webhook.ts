@@ -56,7 +56,7 @@ async function respond(request: IncomingMessage, admit: Admit): Promise<HttpAnsw
     if (bytes <= MAX_REVIEW_BYTES) parts.push(part);
   }
   if (bytes > MAX_REVIEW_BYTES) return { status: 413, body: "the review is larger than 3 MiB\n" };
-  const review = reviewSchema.safeParse(jsonOf(Buffer.concat(parts)));
+  const review = reviewSchema.safeParse(parseJsonOrUndefined(Buffer.concat(parts).toString()));
   if (!review.success) return { status: 400, body: "send an AdmissionReview of a pod\n" };
   const { uid, namespace, object } = review.data.request;
   const { patch, ...verdict } = await admit(object as unknown as Pod, namespace);
@@ -69,8 +69,4 @@ async function respond(request: IncomingMessage, admit: Admit): Promise<HttpAnsw
     status: 200,
     body: { apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview", response },
   };
-}
-
-function jsonOf(body: Buffer): unknown {
-  return parseJsonOrUndefined(body.toString());
 }

@@ -1,6 +1,7 @@
-import { waitForEvent } from "../../../../../shared/timing/wait-for-event.ts";
+import { addToCount } from "../../../../../shared/core/event-counter.ts";
 import { MeshError } from "../../../../../shared/core/mesh-error.ts";
 import type { Clock } from "../../../../../shared/timing/clock.ts";
+import { waitForEvent } from "../../../../../shared/timing/wait-for-event.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
 import type { MemberVerifier } from "./members.ts";
 
@@ -36,18 +37,12 @@ export class TrustLongPolls {
     if (known < this.#members.trust.version || signal.aborted) return;
     if ((this.#counts.get(holder) ?? 0) >= MAX_A_HOLDER)
       throw new MeshError("LIMIT_REACHED", `holder ${holder} already waits ${MAX_A_HOLDER} times`);
-    this.#count(holder, 1);
-await waitForEvent(this.#clock, WAIT_MS, (end) => {
-signal.addEventListener("abort", end);
-this.#waiting.set(end, known);
-return () => this.#waiting.delete(end);
-});
-    this.#count(holder, -1);
-  }
-
-  #count(holder: string, change: number): void {
-    const count = (this.#counts.get(holder) ?? 0) + change;
-    if (count === 0) this.#counts.delete(holder);
-    else this.#counts.set(holder, count);
+    addToCount(this.#counts, holder, 1);
+    await waitForEvent(this.#clock, WAIT_MS, (end) => {
+      signal.addEventListener("abort", end);
+      this.#waiting.set(end, known);
+      return () => this.#waiting.delete(end);
+    });
+    addToCount(this.#counts, holder, -1);
   }
 }
