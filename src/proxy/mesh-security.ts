@@ -1,6 +1,6 @@
 import type { Port } from "../shared/core/instance.ts";
 import { speaksMeshTls } from "../shared/core/mesh-tls.ts";
-import { type ServiceKey, serviceKey } from "../shared/core/names.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../shared/core/names.ts";
 import type { ServiceTraffic } from "../telemetry/core/traffic-report.ts";
 import { type DirectAccessDependencies, DirectAccessMonitor } from "./direct-access.ts";
 import { ForeignRequests, type ForeignRequestsDependencies } from "./foreign-requests.ts";
@@ -47,7 +47,14 @@ export class MeshSecurity {
 
   /** Returns the access gate for a service's local instances, and subscribes to the service to receive its rules. */
   gateOf(service: ServiceKey): AccessGate {
-    return this.#gates.getOrInsertComputed(service, () => new AccessGate(service, this.#deps));
+    const known = this.#gates.get(service);
+    if (known !== undefined) return known;
+    const gate = new AccessGate(service, this.#deps);
+    this.#gates.set(service, gate);
+    gate.onRefusalChange(() => void this.directAccess.review());
+    const name = splitServiceKey(service);
+    const entry = this.#table.subscribe(name.namespace, name.service);
+    if (entry === undefined) return gate;
     this.#table.follow(entry, () => gate.update(entry));
     gate.update(entry);
     return gate;

@@ -6,6 +6,7 @@ import { isLive, type ReplicaState } from "../shared/core/replica-state.ts";
 import type { Log } from "../shared/log/log.ts";
 import type { ProbeResult, Prober, TcpProbeTarget } from "../shared/probe/prober.ts";
 import type { Clock } from "../shared/timing/clock.ts";
+import { repeatEvery } from "../shared/timing/repeat.ts";
 import { DEAD_AFTER_MS } from "./core/membership.ts";
 import { probeAddressOf } from "./core/orphan-probe.ts";
 
@@ -97,10 +98,7 @@ export class OrphanManager {
   }
 
   start(): void {
-    this.#cancelTick = this.#options.clock.after(TICK_MS, () => {
-      this.start();
-      this.#tick();
-    });
+    this.#cancelTick = repeatEvery(this.#options.clock, TICK_MS, () => this.#tick());
   }
 
   stop(): void {

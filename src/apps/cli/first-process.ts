@@ -1,7 +1,7 @@
-import { accessSync, constants } from "node:fs";
 import { argumentsWithoutSecrets } from "../../shared/config/without-secrets.ts";
 import type { Environment } from "../../shared/core/environment.ts";
 import { FORWARDED_SIGNALS, JOB_CONTROL_SIGNALS, STOP_SIGNALS } from "../../shared/core/signals.ts";
+import { isExecutable } from "../../shared/files/executable.ts";
 
 const SHELL = "/bin/sh";
 
@@ -51,13 +51,4 @@ export function originalArguments({ [ARGUMENTS]: carried }: Environment): string
 export function originalEnvironment(given: Environment): Environment {
   const { [CARRIED]: carried, [ARGUMENTS]: _arguments, ...env } = given;
   return carried === undefined ? env : { ...env, ...(JSON.parse(carried) as Environment) };
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
 }

@@ -50,13 +50,9 @@ export function backendTlsOf(
 ): BackendEndpointTls | undefined {
   const json = resources?.find(({ kind }) => kind === BACKEND_TLS_KIND)?.spec;
   if (json === undefined) return undefined;
-  const { serverName, ca } = parseBackendTls(json);
+  const { serverName, ca }: BackendTlsSpec = parseJsonOrUndefined(json) ?? {};
   const isSame = former !== undefined && former.serverName === serverName && former.ca === ca;
   return isSame ? former : { kind: "backend", serverName, ca };
-}
-
-function parseBackendTls(json: string): BackendTlsSpec {
-  return parseJsonOrUndefined(json) ?? {};
 }
 
 export interface MeshEndpointTls {

@@ -41,3 +41,19 @@ export interface RequestFields {
   readonly traceId: string | undefined;
   readonly spanId: string | undefined;
 }
+
+type LogMethod = Exclude<keyof Log, "request">;
+
+/** Passes every line to `write`, except those of the access log, which go to `log` directly. */
+export function interceptLog(
+  log: Log,
+  write: (level: LogMethod, fields: object, message: string) => void,
+): Log {
+  return {
+    debug: (fields, message) => write("debug", fields, message),
+    info: (fields, message) => write("info", fields, message),
+    warn: (fields, message) => write("warn", fields, message),
+    error: (fields, message) => write("error", fields, message),
+    ...(log.request && { request: log.request.bind(log) }),
+  };
+}

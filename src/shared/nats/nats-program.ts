@@ -1,9 +1,9 @@
 import { execFile } from "node:child_process";
-import { accessSync, constants, statSync } from "node:fs";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { errorMessage, MeshError } from "../core/mesh-error.ts";
 import { isOlderNats, natsDefectsOf, RECOMMENDED_NATS_VERSION } from "../core/nats-versions.ts";
+import { isExecutable } from "../files/executable.ts";
 
 /** The timeout for `nats-server -v`. It is generous, because it only guards against a hang. */
 const VERSION_TIMEOUT_MS = 20_000;
@@ -35,7 +35,7 @@ export async function findNatsProgram(
   };
   const folders = [dirname(process.execPath), ...searchPath.split(delimiter), SYSTEM_FOLDER];
   const found = folders.flatMap((folder) => (folder === "" ? [] : join(folder, "nats-server")));
-  const path = (given === undefined ? found : [given]).find(isProgram);
+  const path = (given === undefined ? found : [given]).find(isExecutable);
   if (path === undefined)
     throw unusable(given === undefined ? "there is none on PATH" : `${given} is no program`);
   const { stdout } = await promisify(execFile)(resolve(path), ["-v"], {
@@ -49,13 +49,4 @@ export async function findNatsProgram(
       `${path} is ${version}, which has known defects (docs/reference/nats-versions.md)`,
     );
   return resolve(path);
-}
-
-function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return statSync(path).isFile();
-  } catch {
-    return false;
-  }
 }

@@ -1,6 +1,6 @@
 /** Log levels for the systemd journal, which takes a line's priority from a prefix and removes that prefix. Source: sd-daemon(3). */
 import { fstatSync } from "node:fs";
-import type { Log } from "../log/log.ts";
+import { interceptLog, type Log } from "../log/log.ts";
 
 const PRIORITIES = { debug: 7, info: 6, warn: 4, error: 3 } as const;
 
@@ -21,18 +21,9 @@ export function withJournalPriority(level: Level, text: string): string {
 export function createJournalLog(open: (prefixed: (text: string) => string) => Log): Log {
   let current: Level = "info";
   const log = open((text) => withJournalPriority(current, text));
-  const at =
-    (level: Level) =>
-    (fields: object, message: string): void => {
-      current = level;
-      log[level](fields, message);
-      current = "info";
-    };
-  return {
-    debug: at("debug"),
-    info: at("info"),
-    warn: at("warn"),
-    error: at("error"),
-    ...(log.request && { request: log.request.bind(log) }),
-  };
+  return interceptLog(log, (level, fields, message) => {
+    current = level;
+    log[level](fields, message);
+    current = "info";
+  });
 }

@@ -34,7 +34,11 @@ const encoded = new WeakMap<Endpoint, Uint8Array>();
 
 /** The bytes of a `weir.v1.Endpoint`. They are shared and must not be changed. */
 export function encodeEndpoint(endpoint: Endpoint): Uint8Array {
-  return encoded.getOrInsertComputed(endpoint, () => encodeShared(EndpointMessage, endpointToWire(endpoint)));
+  const known = encoded.get(endpoint);
+  if (known !== undefined) return known;
+  const bytes = encodeShared(EndpointMessage, endpointToWire(endpoint));
+  encoded.set(endpoint, bytes);
+  return bytes;
 }
 
 /** Writes a length-prefixed `weir.v1.Endpoint`. It uses the bytes of `encodeEndpoint` if they exist, but keeps no new ones. */

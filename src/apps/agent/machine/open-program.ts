@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { openJoinedIdentity } from "../../../identity/joined-identity.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import type { Log } from "../../../shared/log/log.ts";
+import { interceptLog, type Log } from "../../../shared/log/log.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
 import { openApplication } from "../application/open-application.ts";
 import type { ConfigChange } from "../runtime/change.ts";
@@ -72,15 +72,5 @@ export async function openProgram(
 
 /** Adds the entry's name to every log line, except in the access log, which already names the caller. */
 function logOf(program: ServiceKey, log: Log): Log {
-  const at =
-    (level: "debug" | "info" | "warn" | "error"): Log["info"] =>
-    (fields, message) =>
-      log[level]({ program, ...fields }, message);
-  return {
-    debug: at("debug"),
-    info: at("info"),
-    warn: at("warn"),
-    error: at("error"),
-    ...(log.request && { request: log.request.bind(log) }),
-  };
+  return interceptLog(log, (level, fields, message) => log[level]({ program, ...fields }, message));
 }

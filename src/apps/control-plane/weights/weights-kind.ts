@@ -1,7 +1,7 @@
 import { z } from "zod";
+import { labelsField } from "../../../routing/schema/route-schema.ts";
 import { isInstanceId } from "../../../shared/core/names.ts";
 import { MAX_WEIGHT } from "../../../shared/core/validate-instance.ts";
-import { checkMetadata } from "../../../shared/core/validate-metadata.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
 /** Limited because each instance is matched against every rule. */
@@ -22,17 +22,8 @@ const instances = z
       "Weights by instance ID. A weight set by ID takes precedence over a weight set by label.",
   });
 
-const match = z
-  .record(z.string(), z.string({ error: "must be text: put it in quotes" }))
-  .superRefine((pairs, context) => {
-    const labels = new Map(Object.entries(pairs));
-    if (labels.size === 0) context.addIssue("needs at least one label");
-    for (const { description } of checkMetadata(undefined, "", labels) ?? [])
-      context.addIssue(description);
-  });
-
 const labels = z
-  .array(z.strictObject({ match, weight }))
+  .array(z.strictObject({ match: labelsField, weight }))
   .max(MAX_LABEL_RULES, { error: `has more than the limit of ${MAX_LABEL_RULES} rules` })
   .meta({
     description:

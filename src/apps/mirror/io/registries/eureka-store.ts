@@ -1,6 +1,7 @@
 import { errorCodeAndMessage } from "../../../../shared/network/error-text.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
+import { repeatEvery } from "../../../../shared/timing/repeat.ts";
 import { serializeEurekaInstance } from "../../core/eureka-format.ts";
 import type {
   ListableRegistry,
@@ -46,7 +47,7 @@ class EurekaSession implements StoreSession {
   readonly #listener: StoreListener;
   readonly #writes: RecentWriteOverlay;
   #listed: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map();
-  #cancelRenewal: () => void = () => undefined;
+  readonly #cancelRenewal: () => void;
   #isOver = false;
 
   constructor(
@@ -61,7 +62,7 @@ class EurekaSession implements StoreSession {
     this.#listener = listener;
     this.#writes = new RecentWriteOverlay(OLD_ANSWERS_MS, clock);
     this.#follow().catch((error: unknown) => this.#failed(error));
-    this.#renewInTime();
+    this.#cancelRenewal = repeatEvery(clock, RENEW_MS, () => void this.#renew());
   }
 
   async put(folder: StoreFolder, name: string, value: string): Promise<void> {
@@ -106,13 +107,6 @@ class EurekaSession implements StoreSession {
 
   #entriesOf(folder: StoreFolder): ReadonlyMap<string, string> {
     return this.#writes.over(folder, this.#listed.get(folder.path) ?? new Map());
-  }
-
-  #renewInTime(): void {
-    this.#cancelRenewal = this.#clock.after(RENEW_MS, () => {
-      void this.#renew();
-      this.#renewInTime();
-    });
   }
 
   async #renew(): Promise<void> {
