@@ -55,7 +55,7 @@ jobs:
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm run test:release -- --group ${{ matrix.group }}
       - if: failure() || cancelled()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs-${{ matrix.group }}
           path: node_modules/.cache/weir-tests
@@ -78,7 +78,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
       - run: sudo env "PATH=$PATH" CI=true DOCKER_HOST=unix:///var/run/docker.sock node scripts/test.mjs --release --group docker
       - if: failure() || cancelled()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs-docker
           path: node_modules/.cache/weir-tests
