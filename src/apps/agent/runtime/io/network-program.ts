@@ -5,7 +5,7 @@ import { MeshError } from "../../../../shared/core/mesh-error.ts";
 const TIMEOUT_MS = 20_000;
 
 /** Prefers an absolute path, because /usr/sbin is not in the PATH of ordinary users. */
-export function systemProgram(name: string): string {
+function systemProgram(name: string): string {
   return existsSync(`/usr/sbin/${name}`) ? `/usr/sbin/${name}` : name;
 }
 
