@@ -6,7 +6,7 @@ import { BUILD_TIMEOUT_MS, shellIn } from "./package-shell.ts";
 import { installPythonPackage } from "./programs.ts";
 
 const LINTERS = [
-  "ruff==0.17.8",
+  "ruff==0.17.9",
   "mypy==2.5.0",
   "types-grpcio==1.86.1.20261226",
   "types-protobuf==7.37.0.20261227",
