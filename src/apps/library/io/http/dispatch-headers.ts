@@ -31,6 +31,20 @@ export function headerValue(headers: Headers | undefined, name: string): string 
   return values.join(", ");
 }
 
+/** The `fetch` of undici 6 and of early 7.x appends the body's length to an explicit one, and undici 8 rejects `3, 3`. */
+export function withSingleContentLength(
+  options: Dispatcher.DispatchOptions,
+): Dispatcher.DispatchOptions {
+  const { headers } = options;
+  if (!headers || Symbol.iterator in headers) return options;
+  for (const name in headers) {
+    if (name.toLowerCase() !== "content-length") continue;
+    const length = /^(\d+), \1$/.exec(String(headers[name]))?.[1];
+    if (length !== undefined) return { ...options, headers: { ...headers, [name]: length } };
+  }
+  return options;
+}
+
 /** Returns a flat list of alternating names and values. */
 export function withRequestChanges(headers: Headers, { host, request }: MessageChanges): string[] {
   const kept = [...pairsOf(headers)].flatMap(([key, value]) => {

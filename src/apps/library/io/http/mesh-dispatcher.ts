@@ -2,6 +2,7 @@ import type { Dispatcher } from "undici";
 import type { ExchangeHandler } from "../../../../proxy/exchange.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import { type DispatchContext, DispatchExchange } from "./dispatch-exchange.ts";
+import { withSingleContentLength } from "./dispatch-headers.ts";
 import { isLegacyHandler } from "./host-dispatcher.ts";
 import { meshHost } from "./mesh-host.ts";
 import { Dispatcher1Wrapper, DispatcherWithApi } from "./undici-parts.ts";
@@ -35,12 +36,14 @@ export class MeshDispatcher extends DispatcherWithApi {
   }
 
   override dispatch(
-    options: Dispatcher.DispatchOptions,
+    given: Dispatcher.DispatchOptions,
     handler: Dispatcher.DispatchHandler,
   ): boolean {
+    const isLegacy = isLegacyHandler(handler);
+    const options = isLegacy ? withSingleContentLength(given) : given;
     const host = this.#hostOf(String(options.origin ?? ""));
     if (host === "") return this.#options.elsewhere.dispatch(options, handler);
-    if (isLegacyHandler(handler)) return this.#older.dispatch(options, handler);
+    if (isLegacy) return this.#older.dispatch(options, handler);
     const fault = this.#faultOf(options);
     if (fault === undefined) {
       this.#options.handler.handle(new DispatchExchange(this.#context, host, options, handler));
