@@ -100,3 +100,34 @@ test("a check keeps its initial status after fewer failures than `FailuresBefore
     "service:web": { Status: "passing", Output: "connected" },
   });
 });
+
+test("the file of an earlier release is imported once, so that a deregistered service stays away", async () => {
+  const definition = {
+    id: "a",
+    name: "web",
+    tags: [],
+    meta: {},
+    address: { kind: "ip", value: "127.0.0.1" },
+    port: 80,
+    weight: 100,
+    region: "",
+    zone: "",
+    checks: [],
+  };
+  const saved = {
+    definition,
+    caller: "anonymous",
+    registrationId: "",
+    results: [],
+    drainReason: "",
+  };
+  file = new TextEncoder().encode(JSON.stringify([saved]));
+  const first = aRun();
+  await first.pass(7);
+  expect(await first.agent("services")).toHaveProperty("a");
+  await first.consul.put("/v1/agent/service/deregister/a");
+  await first.consul.listener.stop();
+  const next = aRun();
+  await next.pass(7);
+  expect(await next.agent("services")).toEqual({});
+});
