@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { aControlPlane, aRegisterInput } from "../../test/support/control-plane/control-plane.ts";
 import { ReplicaPair } from "../../test/support/replication/replica-pair.ts";
 import { renderServerMetrics } from "../apps/control-plane/admin/metrics.ts";
+import { hlcAt } from "../registry/core/hlc.ts";
 
 test("replicas report each other's state and lag, and whether their records agree", async () => {
   const pair = new ReplicaPair();
@@ -23,7 +24,7 @@ test("replicas report each other's state and lag, and whether their records agre
     lag: 0,
     digest: "agrees",
     instanceCount: 1,
-    quarantinedCount: 0,
+    futureDatedCount: 0,
     mismatchCount: 0,
     isPulling: false,
   });
@@ -34,6 +35,25 @@ test("replicas report each other's state and lag, and whether their records agre
     instanceCount: 1,
     sequence: 1,
   });
+});
+
+test("a future-dated registration is counted, but not in the field for which `weir check` of 0.4.0 fails", async () => {
+  const pair = new ReplicaPair();
+  const one = pair.start("one");
+  const two = pair.start("two");
+  await pair.pass(3_000);
+  one.replica.registry.hlc.advance(hlcAt(pair.clock.wallMs() + 3_600_000));
+  one.replica.register(aRegisterInput({ id: "a" }));
+  one.replica.publish();
+  await pair.pass(2_000);
+  expect(two.admin.cluster()?.members[1]).toMatchObject({
+    instanceCount: 1,
+    futureDatedCount: 1,
+    quarantinedCount: 0,
+  });
+  expect(renderServerMetrics(two, two.admin.status())).toContain(
+    'weir_quarantined_records_total{peer="one"} 1',
+  );
 });
 
 test("a silent replica is marked suspect, and a partitioned replica reports itself isolated", async () => {

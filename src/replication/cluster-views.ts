@@ -130,7 +130,8 @@ export class ClusterViews implements ClusterView {
       mismatchCount: peer?.mismatchCount ?? 0,
       gapCount: peer?.catchUp.counts.changes ?? 0,
       instanceCount: this.#parts.ownedCount(id),
-      quarantinedCount: this.#parts.replicator.incoming.futureDatedCount(id),
+      quarantinedCount: 0,
+      futureDatedCount: this.#parts.replicator.incoming.futureDatedCount(id),
     };
   }
 }

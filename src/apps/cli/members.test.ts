@@ -64,7 +64,7 @@ test("`weir members` lists replica and NATS problems", async () => {
     isSettled: false,
     isIsolated: true,
     isPulling: true,
-    quarantinedCount: 2,
+    futureDatedCount: 2,
   });
   cli.api.cluster = aClusterSummary({
     members: [sick],

@@ -64,14 +64,14 @@ function signed(ms: number): string {
 }
 
 function notesOf(member: Row): string[] {
-  const { isSettled, isIsolated, isLeaving, isPulling, quarantinedCount, state } = member;
+  const { isSettled, isIsolated, isLeaving, isPulling, futureDatedCount, state } = member;
   if (state === "dead" || state === "left") return [];
   const notes = member.isLeader ? ["leader"] : [];
   if (!isSettled) notes.push("not settled");
   if (isIsolated) notes.push("isolated");
   if (isLeaving) notes.push("leaving");
   if (isPulling) notes.push("pulling");
-  if (quarantinedCount > 0) notes.push(`${quarantinedCount} dated in the future`);
+  if (futureDatedCount > 0) notes.push(`${futureDatedCount} dated in the future`);
   return notes;
 }
 

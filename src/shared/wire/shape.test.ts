@@ -13,7 +13,13 @@ const flags = {
   isIsolated: false,
   isLeaving: true,
 };
-const counts = { instanceCount: 4, quarantinedCount: 5, mismatchCount: 6, gapCount: 7 };
+const counts = {
+  instanceCount: 4,
+  quarantinedCount: 5,
+  mismatchCount: 6,
+  gapCount: 7,
+  futureDatedCount: 8,
+};
 const cluster: ClusterSummary = {
   ...STANDALONE_CLUSTER_SUMMARY,
   name: "prod",

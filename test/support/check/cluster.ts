@@ -24,6 +24,7 @@ export function aClusterMember(of: Partial<ClusterMember> = {}): ClusterMember {
     isLeaving: false,
     instanceCount: 12,
     quarantinedCount: 0,
+    futureDatedCount: 0,
     silentMs: 400,
     mismatchCount: 0,
     gapCount: 0,

@@ -95,7 +95,7 @@ function copies(text: MetricsBuilder, others: readonly ReplicatedMember[]): void
   text.counter(
     "weir_quarantined_records_total",
     "Registrations of the peer that arrived with a timestamp more than 5 s in the future. They are applied like all others.",
-    byPeer(others, ({ quarantinedCount }) => quarantinedCount),
+    byPeer(others, ({ futureDatedCount }) => futureDatedCount),
   );
   counter(
     "weir_digest_mismatch_total",

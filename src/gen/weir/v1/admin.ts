@@ -491,8 +491,9 @@ export interface Member {
   /** The number of instances that this replica owns, as seen by the responding replica. */
   instanceCount: number;
   /**
-   * The number of this peer's registrations that have arrived with a timestamp more than 5 s in the future, since the
-   * responding replica started. They are applied like all others.
+   * The number of this peer's future-dated records that a replica of 0.4.0 is delaying. Later replicas delay none.
+   *
+   * @deprecated
    */
   quarantinedCount: number;
   /** The time since the last message from the replica. */
@@ -505,6 +506,11 @@ export interface Member {
   gapCount: number;
   /** The optional protocol features that the replica supports. */
   capabilities: string[];
+  /**
+   * The number of this peer's registrations that have arrived with a timestamp more than 5 s in the future, since the
+   * responding replica started. They are applied like all others.
+   */
+  futureDatedCount: number;
 }
 
 /** A NATS subject that the replica has no permission to use. */
@@ -2445,6 +2451,7 @@ function createBaseMember(): Member {
     mismatchCount: 0,
     gapCount: 0,
     capabilities: [],
+    futureDatedCount: 0,
   };
 }
 
@@ -2518,6 +2525,9 @@ export const Member: MessageFns<Member> = {
     }
     for (const v of message.capabilities) {
       writer.uint32(162).string(v!);
+    }
+    if (message.futureDatedCount !== 0) {
+      writer.uint32(168).uint32(message.futureDatedCount);
     }
     return writer;
   },
@@ -2693,6 +2703,14 @@ export const Member: MessageFns<Member> = {
             }
 
             message.capabilities.push(reader.string());
+            continue;
+          }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.futureDatedCount = reader.uint32();
             continue;
           }
         }
