@@ -12,6 +12,7 @@ import { ANNOUNCEMENT_REGRESSIONS } from "../regressions/announcements.ts";
 import { DRAIN_REGRESSIONS } from "../regressions/drains.ts";
 import { REPLICATION_REGRESSIONS } from "../regressions/replication.ts";
 import { SILENT_PEER_FAULTS } from "../regressions/silent-peers.ts";
+import { STATUS_REGRESSIONS } from "../regressions/status.ts";
 import { STORE_REGRESSIONS } from "../regressions/store.ts";
 import type { SimFeature } from "./feature.ts";
 import { LIMITS_FEATURE } from "./limits.ts";
@@ -73,6 +74,7 @@ export const ALL_PLANTED_FAULTS: Readonly<Record<string, DetectableFault>> = Obj
   ANNOUNCEMENT_REGRESSIONS,
   DRAIN_REGRESSIONS,
   REPLICATION_REGRESSIONS,
+  STATUS_REGRESSIONS,
   STORE_REGRESSIONS,
   SILENT_PEER_FAULTS,
   ...SIM_FEATURES.map(({ breaks }) => breaks),

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { Resources } from "../../../src/apps/control-plane/resources/resources.ts";
 import {
   DEFAULT_SETTINGS,
   type RolloutSpec,
@@ -38,6 +39,11 @@ export const ROLLOUTS_FEATURE: SimFeature<"start_rollout" | "change_rollout"> = 
     "rollout-step-time": {
       violation: /a rollout passes a step before its time/,
       plant: plantOneClock,
+    },
+    /** Injected bug: the promotion that accepts late instances also returns the retired versions to service. */
+    "acceptance-unretires": {
+      violation: /a rollout that was promoted becomes promoted/,
+      plant: plantForgetfulAcceptance,
     },
   },
   open(world) {
@@ -224,4 +230,18 @@ function plantOneClock(): () => void {
   return patchMember(FollowedRollout.prototype, "update", function (this: FollowedRollout, spec) {
     this.spec = spec;
   });
+}
+
+function plantForgetfulAcceptance(): () => void {
+  const update: Resources["update"] = Resources.prototype.update;
+  const forgetful: Resources["update"] = function (this: Resources, kind, service, edit, request) {
+    const change: typeof edit = (spec) => {
+      const next = edit(spec);
+      const states = [spec, next].map((one) => (one as Partial<RolloutSpec> | undefined)?.state);
+      const isAgain = next !== spec && states.every((state) => state === "promoted");
+      return next && isAgain ? { ...next, retired: [] } : next;
+    };
+    return update.bind(this)(kind, service, change, request);
+  };
+  return patchMember(Resources.prototype, "update", forgetful);
 }
