@@ -8,7 +8,7 @@ import { AgentRegressionCheck } from "./agent-order.ts";
 import { AgentObservations } from "./seen-by-agent.ts";
 import { SIM_SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimWorld } from "./sim-world.ts";
-import { StreamOrderCheck } from "./stream-order.ts";
+import { type ReassembledUpdate, StreamOrderCheck } from "./stream-order.ts";
 
 /** The value to which an older agent decodes an address of an unknown kind. */
 const NO_ADDRESS = { kind: "ip", value: "" } as const;
@@ -109,8 +109,7 @@ export class AgentCheck {
       if (update.kind !== "pending") this.#received.add(key);
       this.#isSettled.set(key, update.settled);
       this.#seen.removals(whole.removals, whole.upserts);
-      for (const endpoint of whole.upserts)
-        if (update.settled || !isUndoneDrain(endpoint, before)) this.#seen.endpoint(key, endpoint);
+      this.#noteListed(key, update, whole, before);
       const after = this.#entry(key)?.set.endpoints() ?? [];
       for (const fault of this.#order.check({ ...update, ...whole, before, after }))
         this.#violate(fault);
@@ -118,6 +117,21 @@ export class AgentCheck {
       this.#noteLastResorts(before, after);
     }
     this.#checkSelectable(key);
+  }
+
+  #noteListed(
+    key: ServiceKey,
+    { kind, settled }: EndpointsUpdate,
+    { upserts, removals }: ReassembledUpdate,
+    before: readonly Endpoint[],
+  ): void {
+    const isWhole = kind === "snapshot" || kind === "absent";
+    const changed = new Set([...upserts, ...removals].map(({ id }) => id));
+    this.#seen.withdraw(key, ({ id }) => isWhole || changed.has(id));
+    for (const endpoint of upserts)
+      if (!settled && isUndoneDrain(endpoint, before)) this.#seen.defer(key, endpoint);
+      else this.#seen.endpoint(key, endpoint);
+    if (settled) this.#seen.confirm(key);
   }
 
   #noteLastResorts(before: readonly Endpoint[], after: readonly Endpoint[]): void {

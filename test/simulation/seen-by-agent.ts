@@ -23,6 +23,7 @@ export class AgentObservations {
   /** The last endpoint seen, by service and id. */
   readonly #last = new Map<string, Endpoint>();
   readonly #replaced = new Set<string>();
+  readonly #deferred = new Map<ServiceKey, Endpoint[]>();
 
   endpoint(key: ServiceKey, endpoint: Endpoint): void {
     const { registrationId, operatorRevision, state } = endpoint;
@@ -41,6 +42,21 @@ export class AgentObservations {
     } else if (drained !== undefined && operatorRevision > drained) {
       this.#draining.delete(registrationId);
     }
+  }
+
+  /** Notes an outdated endpoint from an unsettled replica. It counts as seen only if a settled replica still lists it. */
+  defer(key: ServiceKey, endpoint: Endpoint): void {
+    this.#deferred.getOrInsert(key, []).push(endpoint);
+  }
+
+  withdraw(key: ServiceKey, isReplaced: (deferred: Endpoint) => boolean): void {
+    this.#deferred.set(key, this.#deferred.get(key)?.filter((one) => !isReplaced(one)) ?? []);
+  }
+
+  /** A settled delta or resumption confirms the endpoints that it does not repeat. */
+  confirm(key: ServiceKey): void {
+    for (const endpoint of this.#deferred.get(key) ?? []) this.endpoint(key, endpoint);
+    this.#deferred.delete(key);
   }
 
   /** Records removals. An upsert of the same registration in the same update overrides its removal. */

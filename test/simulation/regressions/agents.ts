@@ -3,6 +3,7 @@ import { RetiredRegistrations } from "../../../src/discovery/core/retired-regist
 import { ServiceTable } from "../../../src/proxy/upstream/service-table.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
 import { type DetectableFault, patchGetter, patchMember } from "../breaks.ts";
+import { AgentObservations } from "../seen-by-agent.ts";
 
 /** Fixed bugs that left an agent with wrong endpoints, resources or limits. */
 export const AGENT_REGRESSIONS: Readonly<Record<string, DetectableFault>> = {
@@ -13,6 +14,11 @@ export const AGENT_REGRESSIONS: Readonly<Record<string, DetectableFault>> = {
   },
   /** An agent keeps a Route that the replicas have lost, if the service has no endpoints. */
   "lost-route-kept": { violation: /a\d has another Route of/, plant: plantKeptRecord },
+  /** The simulation's check overlooks a drain that a replica confirms by settling, after the replica has lost the undrain. */
+  "confirmed-drain-unseen": {
+    violation: /of calm: a\d has \S+ as draining instead of healthy/,
+    plant: () => patchMember(AgentObservations.prototype, "confirm", () => undefined),
+  },
   /** After an outage, a replica divides a rate before it notices that a peer is still silent. */
   "silent-peer-without-demand": {
     violation: /was given the share of a rate that another agent uses/,
