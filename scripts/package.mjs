@@ -1,7 +1,4 @@
-/**
- * `npm run package -- [--arch x64,arm64] [--format tar.gz,deb,rpm] [--out FOLDER] [--node-mirror URL]`
- * makes the packages for each architecture, with Node and nats-server in them, and their SHA256SUMS. Needs Go and GNU tar.
- */
+/** Makes the packages for each architecture, with Node and nats-server in them, and their SHA256SUMS. Needs Go and GNU tar. */
 import {
   chmodSync,
   cpSync,
@@ -26,6 +23,9 @@ import {
 } from "./package/programs.mjs";
 import { PROGRAM, root } from "./program.mjs";
 import { sha256 } from "./release-archive.ts";
+
+const USAGE =
+  "usage: npm run package -- [--arch x64,arm64] [--format tar.gz,deb,rpm] [--out FOLDER] [--node-mirror URL]\n";
 
 /** The dashboard serves files from these packages at run time. All other packages are in the bundle. */
 const SERVED_PACKAGES = ["preact", "uplot", "@dagrejs/dagre"];
@@ -116,7 +116,9 @@ async function build({ arch, format, out, "node-mirror": mirror }, scratch) {
   if (formats.some((one) => !FORMATS.includes(one)))
     throw new Error(`--format takes ${FORMATS.join(", ")}, not "${format}"`);
   if (formats.includes("tar.gz")) architectures.forEach(findLibatomic);
-  const [common, target, packager] = [join(scratch, "weir"), resolve(out), nfpm(scratch)];
+  const [common, target] = [join(scratch, "weir"), resolve(out)];
+  // Compiling nfpm takes longer than the rest of the build, and a tarball does not need it.
+  const packager = formats.every((one) => one === "tar.gz") ? undefined : nfpm(scratch);
   addWeir(common);
   mkdirSync(target, { recursive: true });
   const files = [];
@@ -150,8 +152,11 @@ try {
     format: { type: "string", default: FORMATS.join() },
     out: { type: "string", default: join(root, "dist.packages") },
     "node-mirror": { type: "string", default: "https://nodejs.org/dist" },
+    help: { type: "boolean", short: "h" },
   };
-  await build(parseArgs({ options }).values, scratch);
+  const { values } = parseArgs({ options });
+  if (values.help) process.stdout.write(USAGE);
+  else await build(values, scratch);
 } catch (error) {
   const isMissing = error.code === "ENOENT" && error.syscall?.startsWith("spawn");
   process.stderr.write(
