@@ -1,6 +1,7 @@
 /**
  * Importing this module ends the process if Node is too old. "engines" in package.json names the same version, but npm
- * only warns. The modules that are imported beside it must parse in an old Node.
+ * only warns. The modules that are imported beside it must parse in an old Node. `npm start` and `npm test` first run it
+ * alone, because Node 12, which Ubuntu 22.04 installs, cannot parse those modules.
  */
 const [major, minor] = process.versions.node.split(".").map(Number);
 

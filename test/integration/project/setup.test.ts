@@ -22,7 +22,11 @@ function overlapping(name: string, other: string): string {
 }
 
 /** Runs a command in a minimal checkout, whose installers only record that they ran. */
-function setUp(command: string, platform: NodeJS.Platform = process.platform) {
+function setUp(
+  command: string,
+  platform: NodeJS.Platform = process.platform,
+  replaced: Record<string, string> = {},
+) {
   const cwd = scratchFolder();
   const bin = join(cwd, "node_modules/.bin");
   mkdirSync(bin, { recursive: true });
@@ -37,6 +41,7 @@ function setUp(command: string, platform: NodeJS.Platform = process.platform) {
     "scripts/install-programs.mjs": `${overlapping("programs", "tools")} step();`,
     "scripts/test-tools.mjs": `${overlapping("tools", "programs")}
       export const [installTools, missingTools] = [step, () => []];`,
+    ...replaced,
   };
   for (const [path, text] of Object.entries(files))
     writeFileSync(join(cwd, path), text, { mode: 0o755 });
@@ -53,6 +58,21 @@ test.each(["start", "test"])("on Windows, npm %s installs nothing and says to us
     steps: [],
   });
 });
+
+test.each(["start", "test"])(
+  "a Node that cannot parse the set-up still gets one sentence from npm %s",
+  (name) => {
+    const oldNode = {
+      "platform.cjs": 'Object.defineProperty(process.versions, "node", { value: "12.22.9" });',
+      "scripts/program.mjs": "newer syntax",
+    };
+    expect(setUp(scripts[`pre${name}`], "linux", oldNode)).toEqual({
+      status: 1,
+      stderr: expect.stringMatching(/^Weir needs Node .* but this is 12\.22\.9: .*\n$/),
+      steps: [],
+    });
+  },
+);
 
 test("with --packages, the set-up installs only the npm packages", () => {
   expect(setUp("node scripts/setup.mjs --packages")).toMatchObject({
