@@ -71,8 +71,9 @@ export async function runDemo(
   return {
     ended: runDemoScenes({ agentUrl, sceneMs, start }, (text) => tell(wrapParagraph(text))),
     async stop() {
-      for (const kill of stopProcesses) kill();
+      // While an instance is registered, its probe would report the killed process.
       await mesh.close();
+      for (const kill of stopProcesses) kill();
       await dev.stop();
       rmSync(stateDir, { recursive: true, force: true });
     },
