@@ -56,7 +56,7 @@ function sentenceFor({ code, message }: MeshError, address: string): string | un
         "is it overloaded, or does something else listen there?"
       );
     case "UNIMPLEMENTED":
-      return `${address} speaks gRPC, but not this version of weir.v1; is it a control plane?`;
+      return `${address} speaks gRPC, but not this version of weir.v1; if it is a control plane of an earlier release, upgrade it`;
     default:
       return undefined;
   }
