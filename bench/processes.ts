@@ -2,13 +2,13 @@
 
 import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type ServerSettings, serverArguments } from "../test/e2e/harness/server.ts";
 import { Fixture } from "../test/support/harness/fixture.ts";
 import { freeAddress } from "../test/support/harness/free-port.ts";
+import { acceptsConnections } from "../test/support/harness/local-server.ts";
 import { waitUntil } from "../test/support/harness/wait-until.ts";
 import { ensureProgramBundle } from "../test/support/programs/built-program.ts";
 
@@ -112,14 +112,7 @@ export async function startProgram(
 
 export function accepts(address: string): Promise<boolean> {
   const [host, port] = address.split(":");
-  return new Promise((resolve) => {
-    const socket = connect(Number(port), host);
-    socket.once("connect", () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.once("error", () => resolve(false));
-  });
+  return acceptsConnections(Number(port), host);
 }
 
 /** Starts a program of the bench that is controlled by messages. */

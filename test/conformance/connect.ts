@@ -1,9 +1,8 @@
-/** Connect's conformance suite: Connect, gRPC and gRPC-Web, with an agent between its reference clients and servers. */
-import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
-import { type AddressInfo, createServer, type Socket } from "node:net";
+import { createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { serveLocally } from "../support/harness/local-server.ts";
 import { actAsClient, actAsServer } from "./connect-adapters.ts";
 import {
   buildSuiteProgram,
@@ -66,14 +65,12 @@ async function runCases({ stage }: SuiteEnvironment, cases: Cases): Promise<Suit
   const configPath = join(stage.directory, `${name}.yaml`);
   await writeFile(configPath, JSON.stringify({ features }));
   const listener = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
-    socket.on("error", () => undefined);
     act(socket).catch((error: unknown) => {
       stage.note(`${name}: ${error}`);
       socket.destroy();
     });
   });
-  await once(listener.listen(0, "127.0.0.1"), "listening");
-  const { port } = listener.address() as AddressInfo;
+  const { port } = await serveLocally(listener);
   // One server at a time, so that no agent starts while cases with short deadlines run.
   const flags = ["--mode", mode, "--conf", configPath, "--max-servers", "1"];
   const command = [runner, ...flags, "--", process.execPath, PIPE, String(port), mode];

@@ -1,12 +1,10 @@
-/** h2spec checks the agent as an HTTP/2 server, frame by frame. */
-import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { createServer as createHttp1Server } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { Protocol } from "../../src/gen/weir/v1/types.ts";
+import { serveLocally } from "../support/harness/local-server.ts";
 import {
   buildSuiteProgram,
   type FailedSuiteCase,
@@ -49,8 +47,7 @@ async function runH2specAgainst(
 ): Promise<SuiteResult> {
   const name = `h2spec-${kind}`;
   const server = kind === "http1" ? createHttp1Server(respond) : createHttp2Server(respond);
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const { port } = server.address() as AddressInfo;
+  const { port } = await serveLocally(server);
   const protocol = kind === "http1" ? Protocol.PROTOCOL_HTTP1 : Protocol.PROTOCOL_HTTP2;
   const front = await startAgentInFront(mesh, { name, port, protocol });
   const reportPath = join(mesh.stage.directory, `${name}.xml`);

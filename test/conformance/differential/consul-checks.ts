@@ -1,7 +1,6 @@
-import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
-import type { AddressInfo } from "node:net";
 import { freePort } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { ConsulComparer, ConsulTestClient } from "./consul-side.ts";
 
@@ -25,9 +24,8 @@ export async function healthCheckProbes({ write, read, prepare }: ConsulComparer
   const server = createServer((request, response) => {
     const location = request.url === "/loop" ? "/loop" : (request.url ?? "").replace("/to", "");
     response.writeHead(statusFor(request), { location }).end();
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const at = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  });
+  const { address: at } = await serveLocally(server);
   const closed = `127.0.0.1:${await freePort()}`;
   const checks: Record<string, object> = {
     ...Object.fromEntries(

@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parse } from "yaml";
 import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/alarm-rules.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { Prometheus } from "../../support/third-party/prometheus.ts";
 import type { Stage } from "../harness/stage.ts";
 
@@ -41,10 +41,8 @@ export async function trackWeirAlarms(
     }
     response.end();
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", () => resolve()));
-  stage.onClose(async () => void server.close());
+  const { port } = await serveLocally(server);
   const path = join(stage.directory, "alarms.yaml");
-  const { port } = server.address() as AddressInfo;
   const waits = ALARM_RULES.map(({ id, forMs }) => [id, { for: `${Math.min(forMs, 4_000)}ms` }]);
   const rules = {
     ...Object.fromEntries(waits),

@@ -1,10 +1,5 @@
-/**
- * `small-fleet-instance.ts NAME...`: instances whose response is specified by each request. All run in one process.
- * With several processes on a busy machine, one would be slow, and the balancing policy would avoid that instance.
- */
-import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import { serveLocally } from "../../support/harness/local-server.ts";
 
 /** How an instance responds to a request. Default: 200 after 20 ms. */
 export interface PlannedResponse {
@@ -30,8 +25,7 @@ async function listen(name: string): Promise<number> {
       setTimeout(() => response.end(), bodyMs);
     }, afterMs);
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return (server.address() as AddressInfo).port;
+  return (await serveLocally(server)).port;
 }
 
 process.send?.(await Promise.all(process.argv.slice(2).map(listen)));

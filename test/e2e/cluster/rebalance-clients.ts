@@ -1,9 +1,9 @@
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { credentials } from "@grpc/grpc-js";
 import { Mesh } from "../../../src/apps/library/main.ts";
 import { AggregatedDiscoveryServiceClient } from "../../../src/gen/envoy/service/discovery/v3/ads.ts";
 import type { Log } from "../../../src/shared/log/log.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** Tracks the replica of each client of one kind, and counts reconnections. */
@@ -63,8 +63,7 @@ export async function startXdsClient(
     client.on("error", () => server.destroy()).pipe(server);
     server.on("error", () => client.destroy()).pipe(client);
   });
-  await once(balancer.listen(0, "127.0.0.1"), "listening");
-  const target = `127.0.0.1:${(balancer.address() as AddressInfo).port}`;
+  const { address: target } = await serveLocally(balancer);
   const options = { "grpc.initial_reconnect_backoff_ms": 200 };
   const client = new AggregatedDiscoveryServiceClient(
     target,

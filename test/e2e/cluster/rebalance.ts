@@ -1,8 +1,7 @@
-import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Mesh } from "../../../src/apps/library/main.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
 import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
@@ -104,10 +103,8 @@ async function startFleet(
     const server = createServer((request, response) =>
       request.resume().on("end", () => response.end()),
     );
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    stage.onClose(async () => server.close().closeAllConnections());
+    const { port } = await serveLocally(server);
     const mesh = await startLibraryClient(stage, `agent-${i}`, addresses, seen);
-    const { port } = server.address() as AddressInfo;
     await mesh.register({ service: i < 3 ? "app" : "fleet", id: `instance-${i}`, port });
     meshes.push(mesh);
   }

@@ -1,8 +1,7 @@
-import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -26,17 +25,8 @@ test("the documentation's example agent delays a drain, and keeps its endpoints 
     const backend = createServer(({ url }, response) =>
       url === "/slow" ? slow.resolve(response) : response.end(id),
     );
-    onTestFinished(() => backend.close().closeAllConnections());
-    await once(backend.listen(0, "127.0.0.1"), "listening");
-    await weir(
-      "register",
-      "orders",
-      `127.0.0.1:${(backend.address() as AddressInfo).port}`,
-      "--id",
-      id,
-      "--once",
-      "--lease=300s",
-    );
+    const { address } = await serveLocally(backend);
+    await weir("register", "orders", address, "--id", id, "--once", "--lease=300s");
   };
   const get = async (path = "/") => (await fetch(`http://127.0.0.1:${port}${path}`)).text();
 

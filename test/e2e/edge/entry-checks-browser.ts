@@ -1,8 +1,9 @@
 import { chromium } from "playwright-core";
 import { bearerHeader } from "../../support/identity/token-issuer.ts";
+import { startServer } from "../../support/proxy/proxy.ts";
 import { findChromium } from "../../support/third-party/chromium.ts";
 import type { Stage } from "../harness/stage.ts";
-import { type AccessTestSite, startStageHttpServer } from "./entry-checks-site.ts";
+import type { AccessTestSite } from "./entry-checks-site.ts";
 
 interface Init {
   readonly method?: string;
@@ -29,7 +30,7 @@ export async function checkCorsInBrowser(
   const executablePath = findChromium();
   if (executablePath === undefined)
     throw new Error("Chromium is missing; try: apt-get install chromium");
-  const blank = () => startStageHttpServer(stage, (_, response) => response.end("<!doctype html>"));
+  const blank = () => startServer((_, response) => response.end("<!doctype html>"));
   const [own, foreign] = [
     `http://127.0.0.1:${(await blank()).port}`,
     `http://127.0.0.1:${(await blank()).port}`,

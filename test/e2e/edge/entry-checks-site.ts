@@ -1,10 +1,9 @@
-import { createServer, type RequestListener } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { WebSocketServer } from "ws";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { type RoutedRequestOptions, sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
+import { startServer } from "../../support/proxy/proxy.ts";
 import { createCheckRecorder } from "../harness/checks.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { Registrar } from "../harness/registrar.ts";
@@ -12,15 +11,6 @@ import type { Program, Stage } from "../harness/stage.ts";
 import { applyRoutes } from "../routes/versions.ts";
 
 export type AccessTestSite = Awaited<ReturnType<typeof startAccessTestSite>>;
-
-/** Starts a local HTTP server that is closed with the stage. */
-export async function startStageHttpServer(stage: Stage, listener: RequestListener) {
-  const server = createServer(listener);
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const stop = (): undefined => void server.close().closeAllConnections();
-  stage.onClose(stop);
-  return { server, stop, port: (server.address() as AddressInfo).port };
-}
 
 /** Starts a control plane, a gateway, and the service `shop`, which echoes the `x-user` request header. */
 export async function startAccessTestSite(stage: Stage) {
@@ -30,7 +20,7 @@ export async function startAccessTestSite(stage: Stage) {
     new Registrar(stage, plane, service).register({ name: service, port, pid: process.pid });
   /** The method and path of each request that has passed the gateway. */
   const reached: string[] = [];
-  const shop = await startStageHttpServer(stage, ({ method, url, headers }, response) => {
+  const shop = await startServer(({ method, url, headers }, response) => {
     reached.push(`${method} ${url}`);
     response.writeHead(200, { "x-total": "7", "x-secret": "1" }).end(headers["x-user"] ?? "");
   });

@@ -10,13 +10,10 @@ import {
   validClaims,
 } from "../../support/identity/token-issuer.ts";
 import { sendRoutedHttp1, sendRoutedHttp2 } from "../../support/mesh/routed-mesh.ts";
+import { startServer } from "../../support/proxy/proxy.ts";
 import type { Stage } from "../harness/stage.ts";
 import { checkCorsInBrowser } from "./entry-checks-browser.ts";
-import {
-  type AccessTestSite,
-  startAccessTestSite,
-  startStageHttpServer,
-} from "./entry-checks-site.ts";
+import { type AccessTestSite, startAccessTestSite } from "./entry-checks-site.ts";
 
 type SigningKey = Awaited<ReturnType<typeof aSigningKey>>;
 type KeyServer = Awaited<ReturnType<typeof aKeyServer>>;
@@ -158,7 +155,7 @@ async function keyServiceChecks(stage: Stage, site: AccessTestSite, jwt: object)
 
 async function serviceChecks(stage: Stage, site: AccessTestSite): Promise<void> {
   const slow = Promise.withResolvers<() => void>();
-  const login = await startStageHttpServer(stage, ({ headers: { cookie } }, response) => {
+  const login = await startServer(({ headers: { cookie } }, response) => {
     const admit = () => void response.writeHead(202, { "x-user": "bob" }).end();
     if (cookie === "s=good") admit();
     else if (cookie === "s=slow") slow.resolve(admit);

@@ -2,11 +2,12 @@
 import { type EventEmitter, once } from "node:events";
 import { Agent, createServer, type IncomingHttpHeaders, request } from "node:http";
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
-import { type AddressInfo, connect, createServer as createTcpServer, type Server } from "node:net";
+import { connect, createServer as createTcpServer, type Server } from "node:net";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, credentials, Server as GrpcServer, ServerCredentials } from "@grpc/grpc-js";
 import { WebSocket, WebSocketServer } from "ws";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import type { Stage } from "./stage.ts";
 
 export const PROTOCOLS = ["http1", "http2", "grpc", "websocket", "tcp"] as const;
@@ -67,10 +68,7 @@ export async function startWordServer(
   protocol: ServerProtocol,
   reply: Reply,
 ): Promise<number> {
-  const server = SERVERS[protocol](reply, stage);
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  stage.onClose(() => void server.close());
-  return (server.address() as AddressInfo).port;
+  return (await serveLocally(SERVERS[protocol](reply, stage))).port;
 }
 
 /** One way to call a service. */

@@ -4,10 +4,10 @@
  * instances with a short lease.
  */
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Mesh } from "../../../src/apps/library/main.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { calleesOf, SHOP_SERVICES } from "./shop-services.ts";
 
 const [controlPlane = "", what = "", more = ""] = process.argv.slice(2);
@@ -33,8 +33,7 @@ async function serve(service: string): Promise<number> {
     const isFailure = FAULTY.has(service) && ++count % 12 === 0;
     setTimeout(() => response.writeHead(isFailure ? 500 : 200).end(service), slownessMs * random());
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", () => resolve()));
-  return (server.address() as AddressInfo).port;
+  return (await serveLocally(server)).port;
 }
 
 async function join(service: string, instances: readonly string[], lease?: string): Promise<Mesh> {

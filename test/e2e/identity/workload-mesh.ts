@@ -1,14 +1,9 @@
-import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
-import {
-  createSecureServer,
-  createServer,
-  type Http2Server,
-  type ServerHttp2Stream,
-} from "node:http2";
-import type { AddressInfo } from "node:net";
+import { createSecureServer, createServer, type ServerHttp2Stream } from "node:http2";
+import type { Server } from "node:net";
 import { join } from "node:path";
 import { freePort } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import { startSecuredControlPlane } from "../harness/control-plane.ts";
@@ -45,7 +40,7 @@ export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
     return { args, program: stage.weir(name, args) };
   };
   const behindAgent = async (name: string) => {
-    const port = (await serve(stage, createServer(), name)).split(":")[1] ?? "";
+    const port = (await serve(createServer(), name)).split(":")[1] ?? "";
     const inbound = `127.0.0.1:${await freePort()}`;
     const ports = [{ name: "grpc", port: Number(port), protocol: "grpc" }];
     const settings = {
@@ -75,8 +70,8 @@ export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
     echo: echo.inbound,
     impostor: await wrong({ cert, key: await read("svid-key.pem") }),
     stranger: await wrong(pairOf(await other.svid(serviceSpiffeIdOf("stranger")))),
-    mixed: await serve(stage, createServer(), "unmarked"),
-    backend: await serve(stage, createSecureServer(pairOf(https)), "backend"),
+    mixed: await serve(createServer(), "unmarked"),
+    backend: await serve(createSecureServer(pairOf(https)), "backend"),
   };
   const documents = [
     { kind: "Access", name: "mixed", spec: { mode: "permissive" } },
@@ -114,11 +109,7 @@ export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
 const pairOf = ({ cert, key }: { cert: string; key: string }) => ({ cert, key });
 
 /** Responds to every unary gRPC call with `NAME hello`, without checking the caller. @returns the address */
-async function serve(
-  stage: Stage,
-  server: Pick<Http2Server, "on" | "listen" | "close" | "address">,
-  name: string,
-): Promise<string> {
+async function serve(server: Server, name: string): Promise<string> {
   const text = Buffer.from(`${name} hello`);
   server.on("stream", (stream: ServerHttp2Stream) => {
     stream.on("error", () => undefined).resume();
@@ -129,7 +120,5 @@ async function serve(
       stream.end(Buffer.concat([Buffer.of(0, 0, 0, 0, text.length), text]));
     });
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  stage.onClose(() => void server.close());
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return (await serveLocally(server)).address;
 }

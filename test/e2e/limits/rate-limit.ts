@@ -1,9 +1,8 @@
-import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
 import { createServer, get, Agent as HttpAgent, type IncomingMessage } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { LoadLoop } from "../../support/load/load-loop.ts";
 import { type AgentProcess, startAgent } from "../harness/agents.ts";
 import { startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
@@ -34,9 +33,7 @@ export function runRateLimitScenario(
     await waitUntilAllSettled(cluster.replicas);
     const server = ["--server", cluster.addresses.join()];
     const backend = createServer((_request, response) => response.end("ok"));
-    await once(backend.listen(0, "127.0.0.1"), "listening");
-    stage.onClose(() => void backend.close().closeAllConnections());
-    const address = `127.0.0.1:${(backend.address() as AddressInfo).port}`;
+    const { address } = await serveLocally(backend);
     const path = join(stage.directory, "limits.yaml");
     const spec = { rates: [{ name: "all", perSecond: limit, shared: true }] };
     await writeFile(path, JSON.stringify({ kind: "Limits", name: "orders", spec }));

@@ -1,5 +1,5 @@
-import { connect } from "node:net";
 import { freePort } from "../../support/harness/free-port.ts";
+import { acceptsConnections } from "../../support/harness/local-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { LoadGenerator } from "../../support/load/load.ts";
 import { type AgentProcess, fetchRetryCount, startAgent } from "../harness/agents.ts";
@@ -69,7 +69,7 @@ export function runSigtermDeploy(
       const replacements: Running[] = [];
       for (const old of running) {
         replacements.push(await replace(setting, old, deploy));
-        if (await isListening(old.port)) leftBehind.push(old.agent.name);
+        if (await acceptsConnections(old.port)) leftBehind.push(old.agent.name);
       }
       running = replacements;
     }
@@ -128,14 +128,4 @@ async function replace(
   const exit = await old.agent.exited;
   stage.note(`${old.agent.name} was replaced; its agent ended with ${exit}`);
   return replacement;
-}
-
-function isListening(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, "127.0.0.1", () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.on("error", () => resolve(false));
-  });
 }

@@ -1,6 +1,5 @@
 /** Builds the Debian image and the two packages of the run. */
 import { execFile } from "node:child_process";
-import { once } from "node:events";
 import {
   cpSync,
   existsSync,
@@ -12,11 +11,11 @@ import {
   writeFileSync,
 } from "node:fs";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { sha256 } from "../../../scripts/release-archive.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import type { Stage } from "../harness/stage.ts";
 import { checkOutCommit, LATEST_RELEASE } from "../upgrade/upgrade-release.ts";
 
@@ -84,8 +83,7 @@ export async function buildPackages(
   const mirror = createServer(({ url }, response) =>
     response.end(url?.endsWith(".txt") ? `${sha256(archive)}  ${name}.tar.gz\n` : archive),
   );
-  await once(mirror.listen(0, "127.0.0.1"), "listening");
-  const url = `http://127.0.0.1:${(mirror.address() as AddressInfo).port}`;
+  const url = `http://${(await serveLocally(mirror)).address}`;
   const args = ["scripts/package.mjs", "--arch=x64", `--node-mirror=${url}`, ...flags];
   await run(process.execPath, args, { cwd: checkout }).finally(() => mirror.close());
 }

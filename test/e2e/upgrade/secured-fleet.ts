@@ -1,9 +1,7 @@
 /** A strict cluster of an earlier release, and its operator. */
 import { execFile } from "node:child_process";
-import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
@@ -11,6 +9,7 @@ import { openControlPlaneAccess } from "../../../src/client/open-control-plane-a
 import { loadIdentity } from "../../../src/identity/member/open-identity.ts";
 import { DEFAULT_IDENTITY_DIR } from "../../../src/shared/core/trust.ts";
 import { systemClock as clock } from "../../../src/shared/timing/system-clock.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { LOADED_SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
@@ -159,10 +158,8 @@ export class SecuredFleet {
         .resume()
         .on("end", () => (request.url === "/slow" ? setTimeout(answer, SLOW_MS) : answer()));
     });
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    this.stage.onClose(() => void server.close().closeAllConnections());
     this.instanceIds.push(id);
-    const { port } = server.address() as AddressInfo;
+    const { port } = await serveLocally(server);
     const probe = { http: "/healthz", interval: "500ms", timeout: "5s" };
     return { service: LOADED_SERVICE, id, port, probe, metadata: { version } };
   }

@@ -1,6 +1,6 @@
 /** Tracks the changes confirmed during an upgrade, and checks that the mesh does not lose them. */
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { LOADED_SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import {
@@ -48,10 +48,8 @@ export class UpgradeLedger {
     });
     // Disables the idle timeout, which would race with requests regardless of the mesh.
     server.keepAliveTimeout = 0;
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    this.#stage.onClose(() => void server.close().closeAllConnections());
     this.#instances.add(id);
-    return (server.address() as AddressInfo).port;
+    return (await serveLocally(server)).port;
   }
 
   async registerWithConsul(replica: UpgradedReplica, id: string): Promise<void> {

@@ -1,8 +1,6 @@
-/** Starts instances with bounded concurrency that report their load: `queue-instances.ts SERVERS SERVICE SLOTS MS...`. */
-import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { Mesh, reportLoad } from "../../../src/apps/library/main.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 
 const [servers = "", service = "", slots, ...times] = process.argv.slice(2);
 const mesh = await Mesh.connect({ controlPlane: servers.split(",") });
@@ -26,8 +24,7 @@ for (const [index, ms] of times.entries()) {
   });
   server.keepAliveTimeout = 0;
   reportLoad(server);
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const { port } = server.address() as AddressInfo;
+  const { port } = await serveLocally(server);
   await mesh.register({ service, id: `${service}-${index + 1}`, address: "127.0.0.1", port });
 }
 process.send?.("registered");

@@ -1,10 +1,10 @@
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { listProcessesWithPs } from "../../../src/apps/cli/programs/process-tree.ts";
 import { freePort } from "../../support/harness/free-port.ts";
+import { acceptsConnections } from "../../support/harness/local-server.ts";
 import { hasTool } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -22,14 +22,6 @@ if (behind) {
 } else require("node:http").createServer((_, answer) => answer.end()).listen(port, "127.0.0.1");
 `;
 
-function isListening(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, "127.0.0.1");
-    socket.on("connect", () => resolve(true)).on("error", () => resolve(false));
-    socket.on("connect", () => socket.destroy());
-  });
-}
-
 /** Starts `weir agent -- COMMAND` without a control plane, and waits until the program listens. */
 async function startAgentWithCommand(command: (server: string) => string) {
   const cwd = scratchFolder();
@@ -38,7 +30,7 @@ async function startAgentWithCommand(command: (server: string) => string) {
   const ports = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
   const line = command(`'${process.execPath}' server.cjs ${port}`);
   const agent = new WeirProcess(["agent", ...ports, "--", "sh", "-c", line], { cwd });
-  await waitUntil("the program listens", () => isListening(port));
+  await waitUntil("the program listens", () => acceptsConnections(port));
   return { agent, port };
 }
 
@@ -54,7 +46,7 @@ test.each([
   async ({ command }) => {
     const { agent, port } = await startAgentWithCommand(command);
     await agent.end("SIGTERM");
-    expect(await isListening(port)).toBe(false);
+    expect(await acceptsConnections(port)).toBe(false);
   },
 );
 
@@ -65,19 +57,19 @@ test("repeated SIGINT immediately terminates the agent's whole process tree", as
   const insisting = setInterval(() => agent.child.kill("SIGINT"), 100);
   await agent.exited;
   clearInterval(insisting);
-  expect(await isListening(port)).toBe(false);
+  expect(await acceptsConnections(port)).toBe(false);
 });
 
 test("a program does not outlive an agent that was killed with SIGKILL", async () => {
   const { agent, port } = await startAgentWithCommand((server) => `${server}; true`);
   agent.child.kill("SIGKILL");
-  await waitUntil("nothing listens", async () => !(await isListening(port)));
+  await waitUntil("nothing listens", async () => !(await acceptsConnections(port)));
 });
 
 test("when the command exits, the agent terminates its leftover processes and exits with the same code", async () => {
   const { agent, port } = await startAgentWithCommand((server) => `${server} 3000; exit 7`);
   expect(await agent.exited).toBe(7);
-  expect(await isListening(port)).toBe(false);
+  expect(await acceptsConnections(port)).toBe(false);
 });
 
 test("a program receives SIGTERM only once, even if a wrapper such as npm forwards the signal", async () => {
@@ -145,7 +137,7 @@ test.skipIf(!hasPython).each(["text", "json", "ecs"])(
     ];
     const window = new RunningProcess("python3", ["-c", WINDOW, ...weir], { cwd: scratchFolder() });
     expect([await window.exited, window.stderr]).toEqual([143, ""]);
-    expect(await isListening(port)).toBe(false);
+    expect(await acceptsConnections(port)).toBe(false);
   },
 );
 

@@ -5,7 +5,8 @@ import { runAgent } from "../../../src/apps/agent/main.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
-import { freeAddress, freePort, listenOnFreePort } from "../../support/harness/free-port.ts";
+import { freeAddress, freePort } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
@@ -70,11 +71,7 @@ async function anApplication(name: string) {
       () => response.destroy(),
     );
   });
-  const port = await listenOnFreePort(server);
-  onTestFinished(() => {
-    server.closeAllConnections();
-    server.close();
-  });
+  const { port } = await serveLocally(server, { port: await freePort() });
   return { port, release: () => release(), slowCount: () => slowCount, server };
 }
 

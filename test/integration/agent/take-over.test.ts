@@ -6,7 +6,8 @@ import { gatewayConfigFrom } from "../../../src/apps/agent/gateway/config.ts";
 import { runGateway } from "../../../src/apps/agent/gateway/main.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
 import { splitHostPort } from "../../../src/shared/core/host-port.ts";
-import { freeAddress, listenOnFreePort } from "../../support/harness/free-port.ts";
+import { freeAddress } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -23,14 +24,12 @@ async function aClosedPathTo(address: string) {
   const path = { address: "", attempts: 0, isOpen: false };
   const server = createServer((client) => {
     path.attempts += 1;
-    client.on("error", () => undefined);
     if (!path.isOpen) return void client.destroy();
     const replica = connect(splitHostPort(address)).on("error", () => client.destroy());
     client.on("close", () => replica.destroy());
     client.pipe(replica).pipe(client);
   });
-  path.address = `127.0.0.1:${await listenOnFreePort(server)}`;
-  onTestFinished(() => void server.close());
+  path.address = (await serveLocally(server)).address;
   return path;
 }
 

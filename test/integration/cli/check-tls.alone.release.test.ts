@@ -1,13 +1,13 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { get } from "node:https";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { createServer } from "node:tls";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { type KeyPairFiles, TestCa } from "../../support/identity/certificates.ts";
 import { WEIR_VERSION } from "../../support/programs/version.ts";
@@ -54,11 +54,7 @@ async function aTlsPort({ cert, key }: KeyPairFiles): Promise<string> {
   const files = { cert: readFileSync(cert), key: readFileSync(key), ALPNProtocols: ["h2"] };
   const server = createServer(files, (socket) => socket.on("error", () => undefined).end());
   server.on("tlsClientError", () => undefined);
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", () => resolve()));
-  onTestFinished(() => {
-    server.close();
-  });
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return (await serveLocally(server)).address;
 }
 
 function tokenFile(name: string, ...tokens: readonly string[]): string {

@@ -1,5 +1,5 @@
 import { rmSync } from "node:fs";
-import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { weirGrpcServices } from "../../../src/api/grpc/weir-services.ts";
@@ -15,6 +15,7 @@ import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog, testResolver } from "../../support/control-plane/control-plane.ts";
 import { startTestGrpcServer } from "../../support/control-plane/grpc-test-server.ts";
 import { freeAddress, freePort } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { WEIR_VERSION } from "../../support/programs/version.ts";
 import { runWeirCheck } from "../../support/programs/weir-check.ts";
@@ -49,18 +50,7 @@ async function aServer(more: Record<string, string | boolean> = {}, version = WE
 
 /** Starts a TCP server that is not Weir. @returns its address. */
 async function aForeignTcpServer(answer: (socket: Socket) => void): Promise<string> {
-  const sockets = new Set<Socket>();
-  const server: Server = createServer((socket) => {
-    sockets.add(socket);
-    socket.on("error", () => undefined);
-    answer(socket);
-  });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", () => resolve()));
-  onTestFinished(() => {
-    for (const socket of sockets) socket.destroy();
-    server.close();
-  });
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return (await serveLocally(createServer(answer))).address;
 }
 
 test("weir check reports a stopped server as unreachable, and --wait waits for its restart [full]", async () => {

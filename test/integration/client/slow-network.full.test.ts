@@ -1,6 +1,6 @@
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
@@ -41,9 +41,7 @@ test.skipIf(findNatsServer() === undefined)(
     const one = await aReplica("one", nats.port);
     const two = await aReplica("two", await startByteByByteRelay(nats.port));
     const application = createServer((_, response) => response.end("served"));
-    await new Promise<void>((resolve) => application.listen(0, "127.0.0.1", () => resolve()));
-    onTestFinished(() => void application.close());
-    const { port } = application.address() as AddressInfo;
+    const { port } = await serveLocally(application);
     const state = ["--state-dir", scratchFolder(), "--listen", ANY, "--admin", ANY];
     const slowly = `127.0.0.1:${await startByteByByteRelay(portOf(two))}`;
     weir("agent", ...state, "--control-plane", slowly, "--service", "orders", "--port", `${port}`);

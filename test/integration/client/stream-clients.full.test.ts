@@ -1,4 +1,3 @@
-import type { AddressInfo } from "node:net";
 import { createServer, type Socket } from "node:net";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
@@ -19,6 +18,7 @@ import type { StreamEnd } from "../../../src/shared/grpc/stream-end.ts";
 import { destinationAt, FakeLog } from "../../support/client/fake-streams.ts";
 import { EMPTY_ENDPOINT_CACHE } from "../../support/client/watches-nothing.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 
 beforeEach(() => {
@@ -196,17 +196,11 @@ test("a watcher fails over from a frozen server after 5 s, and closes the frozen
   const { grpcAddress } = await aServer();
   const sockets: Socket[] = [];
   const frozen = createServer((socket) => {
-    socket.on("error", () => undefined);
     // The socket must be read in order to notice that the client has closed it.
     socket.resume();
     sockets.push(socket);
   });
-  await new Promise<void>((resolve) => frozen.listen(0, "127.0.0.1", () => resolve()));
-  onTestFinished(() => {
-    frozen.close();
-    for (const socket of sockets) socket.destroy();
-  });
-  const { port } = frozen.address() as AddressInfo;
+  const { port } = await serveLocally(frozen);
   const clock = new FakeClock();
   // The first two random numbers order the replica addresses, so the frozen server is tried first.
   const numbers = [0, 1];

@@ -1,4 +1,4 @@
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { ControlPlaneAccessSettings } from "../../../src/client/control-plane-access.ts";
 import { grpcWatchSource } from "../../../src/client/grpc/watch-client.ts";
@@ -9,6 +9,7 @@ import { MAX_ADMITTED_PER_TURN } from "../../../src/shared/grpc/server/connectio
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { destinationAt } from "../../support/client/fake-streams.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import { aSecureServer } from "../../support/identity/secure-server.ts";
@@ -57,16 +58,13 @@ async function tryOnce(
 ): Promise<{ message: string; diagnoses: number }> {
   let diagnoses = 0;
   const server = createServer((socket) => {
-    socket.on("error", () => undefined);
     socket.once("data", (bytes: Buffer) => {
       if (bytes[0] === HANDSHAKE) diagnoses++;
       end(socket);
     });
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  onTestFinished(() => void server.close());
-  const { port } = server.address() as AddressInfo;
-  const message = await open(grpcWatchSource(), `127.0.0.1:${port}`, "agent");
+  const { address } = await serveLocally(server);
+  const message = await open(grpcWatchSource(), address, "agent");
   return { message, diagnoses };
 }
 

@@ -1,14 +1,9 @@
 import { readFileSync } from "node:fs";
 import { createServer as createHttpServer, type RequestListener } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
-import {
-  type AddressInfo,
-  createServer as createTcpServer,
-  type Server,
-  type Socket,
-} from "node:net";
+import { createServer as createTcpServer, type Server } from "node:net";
 import { Server as GrpcServer, ServerCredentials, status } from "@grpc/grpc-js";
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import {
   HealthCheckResponse_ServingStatus,
   HealthService,
@@ -18,6 +13,7 @@ import { httpProber } from "../../../src/shared/probe/http-prober.ts";
 import type { ProbeResult } from "../../../src/shared/probe/prober.ts";
 import { tcpProber } from "../../../src/shared/probe/tcp-prober.ts";
 import { freePort } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
@@ -28,27 +24,6 @@ const PATIENT_MS = 20_000;
 const BRIEF_MS = 50;
 
 const host = "127.0.0.1";
-const closers: (() => Promise<void>)[] = [];
-
-afterEach(async () => {
-  for (const close of closers.splice(0)) await close();
-});
-
-/** Listens on a free port and tracks the open sockets. */
-async function listen(server: Server): Promise<{ port: number; sockets: Set<Socket> }> {
-  const sockets = new Set<Socket>();
-  server.on("connection", (socket: Socket) => {
-    sockets.add(socket);
-    socket.on("error", () => undefined);
-    socket.on("close", () => sockets.delete(socket));
-  });
-  await new Promise<void>((resolve) => server.listen(0, host, resolve));
-  closers.push(async () => {
-    for (const socket of sockets) socket.destroy();
-    await new Promise((resolve) => server.close(resolve));
-  });
-  return { port: (server.address() as AddressInfo).port, sockets };
-}
 
 /** Creates a server that never responds. It reads, because otherwise it would not notice a client's disconnect. */
 function silentServer(): Server {
@@ -93,14 +68,14 @@ describe.each(Object.entries(askPort).filter(([kind]) => kind !== "tcp"))(
   "%s prober against a server that never responds",
   (_kind, ask) => {
     test("an unanswered probe times out and closes its connection", async () => {
-      const { port, sockets } = await listen(silentServer());
+      const { port, sockets } = await serveLocally(silentServer());
       const result = await ask(port, BRIEF_MS, never());
       expect(result).toEqual({ ok: false, detail: `no answer within ${BRIEF_MS} ms` });
       await waitUntil("the probe hung up", () => sockets.size === 0);
     });
 
     test("a cancelled probe ends and closes its connection", async () => {
-      const { port, sockets } = await listen(silentServer());
+      const { port, sockets } = await serveLocally(silentServer());
       const abort = new AbortController();
       const pending = ask(port, PATIENT_MS, abort.signal);
       await waitUntil("the probe connected", () => sockets.size === 1);
@@ -113,7 +88,7 @@ describe.each(Object.entries(askPort).filter(([kind]) => kind !== "tcp"))(
 
 describe("http prober", () => {
   async function answered(listener: RequestListener, path = "/healthz"): Promise<ProbeResult> {
-    const { port, sockets } = await listen(createHttpServer(listener));
+    const { port, sockets } = await serveLocally(createHttpServer(listener));
     const result = await httpProber.probe({ kind: "http", host, port, path }, PATIENT_MS, never());
     await waitUntil("the probe hung up", () => sockets.size === 0);
     return result;
@@ -152,7 +127,7 @@ describe("http prober", () => {
         response.end();
       },
     );
-    const { port } = await listen(server);
+    const { port } = await serveLocally(server);
     const ask = (isTrusted: boolean) => {
       const tls = { serverName: "localhost", isTrusted };
       const how = { method: "POST", headers: { "x-who": ["consul"] }, body: "{}" };
@@ -179,7 +154,7 @@ describe("http prober", () => {
 });
 
 test("a TCP probe succeeds when its connection is accepted, and then closes the connection", async () => {
-  const { port, sockets } = await listen(silentServer());
+  const { port, sockets } = await serveLocally(silentServer());
   const result = await tcpProber.probe({ kind: "tcp", host, port }, PATIENT_MS, never());
   expect(result).toEqual({ ok: true, detail: "connection accepted" });
   await waitUntil("the probe hung up", () => sockets.size === 0);
@@ -208,7 +183,7 @@ describe("grpc prober", () => {
         else reject(error);
       });
     });
-    closers.push(async () => server.forceShutdown());
+    onTestFinished(() => server.forceShutdown());
     return port;
   }
 
@@ -233,7 +208,9 @@ describe("grpc prober", () => {
   );
 
   test("a gRPC probe of an HTTP/1.1 server fails", async () => {
-    const { port } = await listen(createHttpServer((_request, response) => response.end("hello")));
+    const { port } = await serveLocally(
+      createHttpServer((_request, response) => response.end("hello")),
+    );
     const target = { kind: "grpc", host, port, service: "" } as const;
     expect((await grpcProber.probe(target, PATIENT_MS, never())).ok).toBe(false);
   });
@@ -243,7 +220,9 @@ test.each([
   [401, true],
   [200, false],
 ])("a probe that accepts only 401 and gets status %d reports ok: %s", async (code, ok) => {
-  const { port } = await listen(createHttpServer((_, response) => response.writeHead(code).end()));
+  const { port } = await serveLocally(
+    createHttpServer((_, response) => response.writeHead(code).end()),
+  );
   const statuses = [{ first: 401, last: 401 }];
   const target = { kind: "http", host, port, path: "/", statuses } as const;
   expect(await httpProber.probe(target, PATIENT_MS, never())).toMatchObject({ ok });
@@ -251,7 +230,7 @@ test.each([
 
 describe("the result of a failed probe of a plaintext HTTP/1.1 server", () => {
   const aFailingServer = () =>
-    listen(
+    serveLocally(
       createTcpServer((socket) => {
         socket.on("error", () => undefined);
         socket.once("data", () =>

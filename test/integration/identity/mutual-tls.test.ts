@@ -1,11 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
-import { type AddressInfo, connect } from "node:net";
+import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import {
@@ -50,9 +51,7 @@ async function http2Program(): Promise<number> {
   const server = createHttp2Server(({ headers }, response) =>
     response.end(JSON.stringify({ headers })),
   );
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
+  return (await serveLocally(server)).port;
 }
 
 async function askHttp2(port: number, headers: Record<string, string>) {

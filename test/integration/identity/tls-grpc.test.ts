@@ -1,6 +1,5 @@
 import { readFileSync } from "node:fs";
 import { createSecureServer } from "node:http2";
-import type { AddressInfo } from "node:net";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import type { ControlPlaneAccessSettings } from "../../../src/client/control-plane-access.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
@@ -12,6 +11,7 @@ import type { StreamEnd } from "../../../src/shared/grpc/stream-end.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { destinationAt } from "../../support/client/fake-streams.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { type KeyPairFiles, TestCa } from "../../support/identity/certificates.ts";
 import { aSecureServer, type SecureServer } from "../../support/identity/secure-server.ts";
@@ -95,10 +95,8 @@ describe("a server's certificate", () => {
       cert: readFileSync(expired.cert),
       key: readFileSync(expired.key),
     });
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    onTestFinished(() => void server.close());
-    const { port } = server.address() as AddressInfo;
-    await expect(list(`127.0.0.1:${port}`, { ca: ca.path })).rejects.toThrow(
+    const { address } = await serveLocally(server);
+    await expect(list(address, { ca: ca.path })).rejects.toThrow(
       /has expired \(.* GMT\); renew it on the server/,
     );
   });

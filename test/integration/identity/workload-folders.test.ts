@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { on, once } from "node:events";
 import { readFileSync, statSync } from "node:fs";
-import { type AddressInfo, connect } from "node:net";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { createServer, type TLSSocket } from "node:tls";
 import { Metadata, status } from "@grpc/grpc-js";
@@ -12,6 +12,7 @@ import { SecretDiscoveryServiceClient } from "../../../src/gen/envoy/service/sec
 import { SpiffeWorkloadAPIClient } from "../../../src/gen/spiffe/workload.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { connectTestClient } from "../../support/control-plane/grpc-test-server.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
@@ -94,9 +95,7 @@ async function aServer(id: string) {
     socket.write(`${id} sees ${socket.getPeerCertificate().subjectaltname}`);
     socket.resume();
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => void server.close());
-  return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, errors };
+  return { address: (await serveLocally(server)).address, errors };
 }
 
 test("the agent's xDS socket forwards connections only to servers with a replica identity", async () => {

@@ -13,6 +13,7 @@ import { proxyFromEnvironment } from "../../../src/shared/network/proxy-tunnel.t
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { HAS_IPV6 } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -278,9 +279,8 @@ describe("a kubeconfig", () => {
       const own = ca.issue({ names: "IP:127.0.0.1,IP:::1" });
       const tls = { cert: readFileSync(own.cert) + ca.pem, key: readFileSync(own.key) };
       const server = createServer(tls, (_, response) => response.end("{}"));
-      onTestFinished(() => void server.close());
-      await once(server.listen(0, host.replace(/[[\]]/g, "")), "listening");
-      const url = `https://${host}:${(server.address() as AddressInfo).port}`;
+      const { address } = await serveLocally(server, { host: host.replace(/[[\]]/g, "") });
+      const url = `https://${address}`;
       const get = ({ path }: TestCa) =>
         opened(folder, { server: url, "certificate-authority": path }, {}).get(
           PODS,
@@ -330,10 +330,8 @@ describe("a kubeconfig", () => {
     };
     const server = createServer(tls, ({ socket }, response) => {
       response.end(JSON.stringify((socket as TLSSocket).getPeerCertificate().subject));
-    }).listen(0, "127.0.0.1");
-    onTestFinished(() => void server.close());
-    await once(server, "listening");
-    const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    });
+    const url = `https://${(await serveLocally(server)).address}`;
     const user = {
       "client-certificate": client.cert,
       "client-key-data": readFileSync(client.key, "base64"),

@@ -6,12 +6,13 @@ import {
   type IncomingHttpHeaders,
   type ServerHttp2Stream,
 } from "node:http2";
-import type { AddressInfo, Socket } from "node:net";
+import type { Socket } from "node:net";
 import { addAbortSignal, PassThrough, Readable } from "node:stream";
 import { request, WebSocket } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocketServer } from "ws";
 import type { ConnectOptions } from "../../../src/apps/library/main.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 
@@ -27,12 +28,7 @@ async function anHttp2Server(serve: Serve) {
     stream.on("error", () => undefined);
     serve(stream, headers);
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => {
-    for (const socket of sockets) socket.destroy();
-    server.close();
-  });
-  return { port: (server.address() as AddressInfo).port, sockets };
+  return { port: (await serveLocally(server)).port, sockets };
 }
 
 /** A mesh whose service `orders` has one HTTP/2 instance for each function. */

@@ -1,5 +1,4 @@
-import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
+import { createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { ExternalRegistry } from "../../../src/apps/mirror/entry-store.ts";
 import { etcdStore } from "../../../src/apps/mirror/io/etcd/etcd-store.ts";
@@ -10,6 +9,7 @@ import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { freePort } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -31,7 +31,7 @@ test("an unresponsive ZooKeeper is detected, even though pings can still be sent
     Buffer.concat([encodeInt(Buffer.concat(fields).length), ...fields]);
   // The fake sends a session response and an empty child list, and then stays silent.
   const server = createServer((socket) => {
-    socket.on("error", () => undefined).resume();
+    socket.resume();
     socket.write(
       Buffer.concat([
         framed(Buffer.alloc(36)),
@@ -39,12 +39,9 @@ test("an unresponsive ZooKeeper is detected, even though pings can still be sent
       ]),
     );
   });
-  onTestFinished(() => void server.close());
-  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { address } = await serveLocally(server);
   const clock = new FakeClock();
-  const news = follow(
-    zookeeperStore([`127.0.0.1:${(server.address() as AddressInfo).port}`], clock),
-  );
+  const news = follow(zookeeperStore([address], clock));
   await waitUntil(() => expect(news).toEqual(["listed"]));
   clock.advance(7_000);
   expect(news).toEqual(["listed"]);

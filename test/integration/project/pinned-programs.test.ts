@@ -1,12 +1,11 @@
 import { execFileSync } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { findProgram, installProgram, NATS_SERVER } from "../../../scripts/pinned-programs.ts";
 import { sha256 } from "../../../scripts/release-archive.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 
 const { archive, checksums, member } = NATS_SERVER.release;
@@ -25,10 +24,8 @@ async function aMirror() {
   const server = createServer(({ url = "" }, response) => {
     const file = files.get(url.replace(prefix, ""));
     response.writeHead(file ? 200 : 404, { connection: "close" }).end(file);
-  }).listen(0, "127.0.0.1");
-  onTestFinished(() => void server.close());
-  await once(server, "listening");
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  });
+  const url = `http://${(await serveLocally(server)).address}`;
   const env = { PATH: cwd, WEIR_TEST_RELEASE_MIRROR: url };
   return { files, options: { cache: scratchFolder(), env } };
 }

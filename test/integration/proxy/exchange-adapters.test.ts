@@ -5,13 +5,7 @@ import {
   createServer as createHttp2Server,
   type ServerHttp2Stream,
 } from "node:http2";
-import {
-  type AddressInfo,
-  connect,
-  createServer as createTcpServer,
-  type Server,
-  type Socket,
-} from "node:net";
+import { connect, createServer as createTcpServer, type Server, type Socket } from "node:net";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { Agent } from "undici";
@@ -33,6 +27,7 @@ import {
   type MeteredConnection,
 } from "../../../src/telemetry/core/connection-meter.ts";
 import { freePort } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startBusyServer } from "../../support/proxy/busy-server.ts";
 import { anInstance } from "../../support/registry/builders.ts";
@@ -105,9 +100,7 @@ function attempt(
 }
 
 async function serve(server: Server): Promise<number> {
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
+  return (await serveLocally(server)).port;
 }
 
 /** Serves one request at a time, and responds with `status` after `release`. */

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { connect, createServer } from "node:net";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
 import { DEFAULT_WINDOW } from "../../../src/proxy/http2/frames.ts";
@@ -10,6 +10,7 @@ import {
   MAX_CLIENT_BUDGET,
   MAX_STREAM_WINDOW,
 } from "../../../src/proxy/http2/window-budget.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
@@ -28,10 +29,9 @@ const PIECE = Buffer.alloc(50_000, "x");
 /** Starts a TCP relay to `port` with a 100 ms round trip. The relay counts the bytes that the server sends. */
 async function distant(port: number) {
   const link = { port: 0, receivedBytes: 0 };
-  const sockets: Socket[] = [];
   const server = createServer({ noDelay: true }, (near) => {
     const far = connect({ port, host: "127.0.0.1", noDelay: true });
-    sockets.push(near, far);
+    near.on("close", () => far.destroy());
     far.on("data", ({ length }) => {
       link.receivedBytes += length;
     });
@@ -42,12 +42,8 @@ async function distant(port: number) {
       from.on("error", () => {}).on("data", (bytes) => setTimeout(() => to.write(bytes), 50));
     }
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  onTestFinished(() => {
-    for (const socket of sockets) socket.destroy();
-    server.close();
-  });
-  return Object.assign(link, { port: (server.address() as AddressInfo).port });
+  link.port = (await serveLocally(server)).port;
+  return link;
 }
 
 /** Responds with the number of bytes given in the URL path. */

@@ -1,12 +1,13 @@
 import { once } from "node:events";
 import { connect as connectHttp2, createServer, type Http2Session } from "node:http2";
-import { type AddressInfo, connect } from "node:net";
+import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { splitHostPort } from "../../../src/shared/core/host-port.ts";
 import { SuspendedConnections } from "../../../src/shared/grpc/server/suspended-connections.ts";
 import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import { listen } from "../../../src/shared/listener/listen.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { endpointAtPort, sendRaw, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
 const REQUEST = "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";
@@ -48,13 +49,9 @@ test.each([
 
 test("an HTTP/2 connection with many waiting calls may open no new streams until the queue is empty", async () => {
   const received = vi.fn((stream) => stream.respond({ ":status": 200 }, { endStream: true }));
-  const server = createServer().on("stream", received).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const client = connectHttp2(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-  onTestFinished(() => {
-    client.destroy();
-    server.close();
-  });
+  const server = createServer().on("stream", received);
+  const client = connectHttp2(`http://${(await serveLocally(server)).address}`);
+  onTestFinished(() => client.destroy());
   const [[session]] = await Promise.all([once(server, "session"), once(client, "remoteSettings")]);
   const settings = vi.spyOn(session as Http2Session, "settings");
   const queue = { backlogMs: 600, stats: { waiting: 500, oldestWaitMs: 600, rejected: 0 } };

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { createServer as createTlsServer } from "node:https";
-import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import type { Protocol } from "../../../src/shared/core/instance.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { hasTool } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -40,10 +40,8 @@ test.runIf(hasTool("curl"))(
     const { cert, key } = new TestCa(scratchFolder()).issue({ names: "DNS:orders.weir" });
     const pair = { cert: readFileSync(cert), key: readFileSync(key) };
     const server = createTlsServer(pair, (_request, response) => response.end("secret"));
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    onTestFinished(() => void server.close());
     const plain = await proxyTo([await named("plain")]);
-    const secure = await proxyTo([(server.address() as AddressInfo).port]);
+    const secure = await proxyTo([(await serveLocally(server)).port]);
     const curl = (proxy: TestProxy, url: string) =>
       output("curl", ["-sS", "--insecure", "--proxytunnel", "--proxy", proxy.url, url]);
     expect(await curl(plain, "http://orders.weir/")).toBe("plain");

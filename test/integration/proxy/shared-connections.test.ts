@@ -2,12 +2,13 @@ import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { createServer } from "node:https";
-import { type AddressInfo, connect, type Socket } from "node:net";
+import { connect, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { MUX_PROTOCOL } from "../../../src/proxy/mux/frames.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
 import { aMeshWithIdentities, waitForClose } from "../../support/mesh/joined-mesh.ts";
@@ -110,10 +111,8 @@ test("an unresponsive shared connection is replaced by a new connection", async 
 test("a server that terminates mutual TLS itself gets ordinary, non-multiplexed connections", async () => {
   const [svid] = identity.svids();
   const options = { ...svid, ca: ca.trust.roots, requestCert: true };
-  const server = createServer(options, (_, response) => response.end("ok")).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  onTestFinished(() => void server.close());
-  const proxy = await proxyTo((server.address() as AddressInfo).port);
+  const server = createServer(options, (_, response) => response.end("ok"));
+  const proxy = await proxyTo((await serveLocally(server)).port);
   const answers = await Promise.all([
     sendRequestTo(proxy),
     sendRequestTo(proxy),

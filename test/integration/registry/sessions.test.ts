@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { connect, createServer } from "node:http2";
-import type { AddressInfo } from "node:net";
 import { request } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import type { Endpoint } from "../../../src/shared/core/endpoint.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import {
   endpointAtPort,
   startProxy,
@@ -36,10 +36,7 @@ async function server(id: string): Promise<number> {
 
 async function http2Server(id: string): Promise<number> {
   const server = createServer((_incoming, response) => response.end(id));
-  server.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
+  return (await serveLocally(server)).port;
 }
 
 async function ask(proxy: TestProxy, headers: Record<string, string> = {}) {

@@ -3,12 +3,12 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { createServer } from "node:tls";
 import { nkeys } from "nats";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { NatsBusOptions } from "../../../src/replication/bus/nats-bus.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { ClientCertificateFiles } from "../../../src/shared/tls/client-certificates.ts";
 import { FakeLog } from "../../support/client/fake-streams.ts";
-import { listenOnFreePort } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
@@ -237,9 +237,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus over TLS", () => {
       client.on("error", () => {}).on("close", () => back.destroy());
       back.on("error", () => {}).on("close", () => client.destroy());
     });
-    const port = await listenOnFreePort(front);
-    onTestFinished(() => void front.close());
-    return port;
+    return (await serveLocally(front)).port;
   }
 
   test("the bus connects to a server that requires TLS before its greeting, and verifies its certificate", async () => {

@@ -2,6 +2,7 @@ import { createServer } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Bus } from "../../../src/shared/nats/bus.ts";
 import { freePort } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { openNatsBus, startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
@@ -231,16 +232,10 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
 describe("a server that is not NATS", () => {
   async function answering(text: string | undefined): Promise<string> {
     const server = createServer((socket) => {
-      socket.on("error", () => undefined);
       if (text === undefined) socket.destroy();
       else socket.write(text);
     });
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    onTestFinished(() => {
-      server.close();
-    });
-    const address = server.address();
-    return `nats://127.0.0.1:${typeof address === "object" ? address?.port : ""}`;
+    return `nats://${(await serveLocally(server)).address}`;
   }
 
   test.each([

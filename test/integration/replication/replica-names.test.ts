@@ -14,6 +14,7 @@ import { FakeLog } from "../../support/client/fake-streams.ts";
 import { EMPTY_ENDPOINT_CACHE } from "../../support/client/watches-nothing.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -53,15 +54,10 @@ const portOf = (address: string) => address.slice(address.lastIndexOf(":") + 1);
 async function aFrozenServer(host: string, port: string): Promise<Socket[]> {
   const sockets: Socket[] = [];
   const server = createServer((socket) => {
-    socket.on("error", () => undefined);
     socket.resume();
     sockets.push(socket);
   });
-  await new Promise<void>((resolve) => server.listen(Number(port), host, () => resolve()));
-  onTestFinished(() => {
-    server.close();
-    for (const socket of sockets) socket.destroy();
-  });
+  await serveLocally(server, { host, port: Number(port) });
   return sockets;
 }
 

@@ -1,8 +1,7 @@
-import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
@@ -61,9 +60,7 @@ test("an inbound listener applies its service's concurrency limit, and queues re
   const program = createServer(({ url }, response) =>
     url === "/" ? response.end() : held.push(response),
   );
-  await once(program.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => program.close().closeAllConnections());
-  const { port } = program.address() as AddressInfo;
+  const { port } = await serveLocally(program);
   const inbound = `127.0.0.1:${await freePort()}`;
   const settings = {
     drainDeadline: "0s",

@@ -1,6 +1,6 @@
 import { createServer } from "node:http";
-import { expect, onTestFinished, test } from "vitest";
-import { listenOnFreePort } from "../../support/harness/free-port.ts";
+import { expect, test } from "vitest";
+import { serveLocally } from "../../support/harness/local-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aMesh } from "../../support/mesh/mesh.ts";
@@ -16,8 +16,7 @@ test.each(["an agent", "the library"])(
         const fails = version === "v1" && !isDatabaseUp && url !== "/health";
         response.writeHead(fails ? 500 : 200).end(version);
       });
-      onTestFinished(() => void server.close().closeAllConnections());
-      await mesh.register(version, await listenOnFreePort(server), { version });
+      await mesh.register(version, (await serveLocally(server)).port, { version });
     }
     await mesh.route({
       backends: [{ subset: { version: "v1" } }, { subset: { version: "v2" }, fallback: true }],

@@ -1,7 +1,6 @@
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import type { AddressInfo, Server } from "node:net";
-import { onTestFinished } from "vitest";
+import type { Server } from "node:net";
+import { serveLocally } from "../harness/local-server.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { TestCa } from "./certificates.ts";
 
@@ -14,7 +13,5 @@ export function certified(names = "DNS:api.example.com") {
 
 /** Lets the server listen until the test ends. */
 export async function portOf(server: Server, host = "127.0.0.1"): Promise<number> {
-  await once(server.listen(0, host), "listening");
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
+  return (await serveLocally(server, { host })).port;
 }

@@ -1,5 +1,5 @@
-import { type AddressInfo, createServer, type Socket } from "node:net";
-import { onTestFinished } from "vitest";
+import { createServer, type Socket } from "node:net";
+import { serveLocally } from "../harness/local-server.ts";
 
 /** An endpoint that sends exactly the given bytes, without an HTTP library that could change them. */
 export interface RawEndpoint {
@@ -13,26 +13,17 @@ export interface RawEndpoint {
 export async function startRawEndpoint(
   answer: (socket: Socket, text: string) => void,
 ): Promise<RawEndpoint> {
-  const sockets = new Set<Socket>();
   const endpoint = { port: 0, received: "", connectionCount: 0 };
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     let text = "";
-    sockets.add(socket);
     endpoint.connectionCount += 1;
-    socket.on("error", () => {});
-    socket.on("close", () => sockets.delete(socket));
     socket.setEncoding("latin1").on("data", (piece: string) => {
       text += piece;
       endpoint.received += piece;
       answer(socket, text);
     });
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  endpoint.port = (server.address() as AddressInfo).port;
-  onTestFinished(async () => {
-    for (const socket of sockets) socket.destroy();
-    await new Promise((resolve) => server.close(resolve));
-  });
+  endpoint.port = (await serveLocally(server)).port;
   return endpoint;
 }
 

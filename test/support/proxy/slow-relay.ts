@@ -1,6 +1,6 @@
 import { connect, createServer, type Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
-import { onTestFinished } from "vitest";
+import { serveLocally } from "../harness/local-server.ts";
 
 /**
  * How many bytes at the start and end of each read are relayed one by one. Relaying all bytes that way reaches only
@@ -16,29 +16,17 @@ const SINGLE_BYTES = { first: 256, last: 16 };
  * @returns the port to connect to
  */
 export async function startByteByByteRelay(targetPort: number): Promise<number> {
-  const sockets = new Set<Socket>();
   const server = createServer((client) => {
     const target = connect({ port: targetPort, host: "127.0.0.1" });
-    pass(client, target, sockets);
-    pass(target, client, sockets);
+    pass(client, target);
+    pass(target, client);
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", () => resolve()));
-  onTestFinished(async () => {
-    const closed = new Promise((resolve) => server.close(resolve));
-    for (const socket of sockets) socket.destroy();
-    await closed;
-  });
-  const address = server.address();
-  return typeof address === "object" && address !== null ? address.port : 0;
+  return (await serveLocally(server)).port;
 }
 
-function pass(from: Socket, to: Socket, sockets: Set<Socket>): void {
-  sockets.add(from);
+function pass(from: Socket, to: Socket): void {
   to.setNoDelay(true);
-  const end = (): void => {
-    sockets.delete(from);
-    to.destroy();
-  };
+  const end = (): void => void to.destroy();
   from.once("error", end).once("close", end);
   const read = async (): Promise<void> => {
     for await (const chunk of from as AsyncIterable<Buffer>) {

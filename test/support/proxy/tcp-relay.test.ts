@@ -1,6 +1,7 @@
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { serveLocally } from "../harness/local-server.ts";
 import { waitUntil } from "../harness/wait-until.ts";
 import { TcpRelay } from "./tcp-relay.ts";
 
@@ -8,11 +9,8 @@ import { TcpRelay } from "./tcp-relay.ts";
 async function startEcho(): Promise<number> {
   const server = createServer((socket) => {
     socket.on("data", (bytes) => socket.write(bytes.toString().toUpperCase()));
-    socket.on("error", () => undefined);
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
+  });
+  return (await serveLocally(server)).port;
 }
 
 async function dial(port: number): Promise<{ socket: Socket; heard: () => string }> {

@@ -1,32 +1,23 @@
 import { createServer, type Server, type Socket } from "node:net";
-import { onTestFinished } from "vitest";
-import { listenOnFreePort } from "../harness/free-port.ts";
+import { freePort } from "../harness/free-port.ts";
+import type { LocalServer } from "../harness/local-server.ts";
+import { serveLocally } from "../harness/local-server.ts";
 
 /** A TCP service with a protocol that the test defines. */
-export interface TcpService {
+export interface TcpService extends LocalServer {
   readonly server: Server;
-  readonly port: number;
-  readonly sockets: ReadonlySet<Socket>;
   /** The total number of accepted connections. */
   readonly acceptedCount: number;
 }
 
 /** Runs until the test ends. @param accept receives each connection, whose errors are ignored. */
 export async function startTcpService(accept: (socket: Socket) => void): Promise<TcpService> {
-  const sockets = new Set<Socket>();
   const server = createServer({ allowHalfOpen: true }, (socket) => {
-    sockets.add(socket);
     service.acceptedCount += 1;
-    socket.on("error", () => {});
-    socket.on("close", () => sockets.delete(socket));
     accept(socket);
   });
-  const service = { server, port: 0, sockets, acceptedCount: 0 };
-  service.port = await listenOnFreePort(server);
-  onTestFinished(async () => {
-    for (const socket of sockets) socket.destroy();
-    await new Promise((resolve) => server.close(resolve));
-  });
+  const local = await serveLocally(server, { port: await freePort() });
+  const service = { ...local, server, acceptedCount: 0 };
   return service;
 }
 

@@ -1,9 +1,10 @@
 import { createServer as createHttp1Server, type IncomingMessage } from "node:http";
 import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
-import { type AddressInfo, createServer, type Socket } from "node:net";
+import { createServer } from "node:net";
 import { Duplex } from "node:stream";
 import { onTestFinished } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
+import { serveLocally } from "../harness/local-server.ts";
 import type { TestProxy } from "./proxy.ts";
 
 /**
@@ -35,9 +36,7 @@ export async function startWebSocketServer(upgrades: WebSocketSupport): Promise<
       (socket) => echoing.emit("connection", socket),
     );
   });
-  const sockets = new Set<Socket>();
   const server = createServer((socket) => {
-    sockets.add(socket.on("error", () => {}));
     if (upgrades !== "both") {
       (upgrades === "http1" ? http1 : http2).emit("connection", socket);
       return;
@@ -51,12 +50,7 @@ export async function startWebSocketServer(upgrades: WebSocketSupport): Promise<
       else http1.emit("connection", socket.resume());
     });
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  onTestFinished(() => {
-    for (const socket of sockets) socket.destroy();
-    server.close();
-  });
-  return (server.address() as AddressInfo).port;
+  return (await serveLocally(server)).port;
 }
 
 /** Sends one WebSocket message, and closes after the reply. @returns the reply, or the body of an error response */
