@@ -2,7 +2,6 @@ import { chromium } from "playwright-core";
 import { bearerHeader } from "../../support/identity/token-issuer.ts";
 import { startServer } from "../../support/proxy/proxy.ts";
 import { findChromium } from "../../support/third-party/chromium.ts";
-import type { Stage } from "../harness/stage.ts";
 import type { AccessTestSite } from "./entry-checks-site.ts";
 
 interface Init {
@@ -22,7 +21,6 @@ async function fetchInBrowser([url, init]: readonly [string, Init]): Promise<str
 
 /** Tests the gateway's CORS handling in Chromium. @param guarded a route rule that requires `token` */
 export async function checkCorsInBrowser(
-  stage: Stage,
   site: AccessTestSite,
   guarded: object,
   token: string,

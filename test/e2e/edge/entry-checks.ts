@@ -30,12 +30,12 @@ export async function checkGatewayAccess(
   const keys = await aKeyServer([key.jwk]);
   stage.onClose(keys.stop);
   const jwt = { ...keys.jwt, claimHeaders: CLAIM_HEADERS, refresh: "5s" };
-  await checkCorsInBrowser(stage, site, { ...TO_SHOP, jwt }, await key.sign());
+  await checkCorsInBrowser(site, { ...TO_SHOP, jwt }, await key.sign());
   await site.apply({ rules: [{ ...TO_SHOP, jwt }] });
   await tokenChecks(site, key);
   await keyChecks(site, keys, key);
   await keyServiceChecks(stage, site, jwt);
-  await serviceChecks(stage, site);
+  await serviceChecks(site);
   return site.result;
 }
 
@@ -153,7 +153,7 @@ async function keyServiceChecks(stage: Stage, site: AccessTestSite, jwt: object)
   );
 }
 
-async function serviceChecks(stage: Stage, site: AccessTestSite): Promise<void> {
+async function serviceChecks(site: AccessTestSite): Promise<void> {
   const slow = Promise.withResolvers<() => void>();
   const login = await startServer(({ headers: { cookie } }, response) => {
     const admit = () => void response.writeHead(202, { "x-user": "bob" }).end();
@@ -193,7 +193,7 @@ async function serviceChecks(stage: Stage, site: AccessTestSite): Promise<void> 
   await once(leaving.end().resume(), "close");
   admit();
   await site.ask("/after", { headers: { cookie: "s=good" } });
-  login.stop();
+  await login.stop();
   site.check("the authentication service is down", await as("good"), "503");
   site.check("only admitted requests of clients that stayed reach the shop", site.reached, [
     "GET /after",

@@ -94,7 +94,6 @@ test.each(PROTOCOL_CASES)(
       endpointAtPort(`orders-${i}`, port, undefined, protocol),
     );
     const proxy = await startProxy(endpoints, { settings: { policy: "random" } });
-    onTestFinished(() => proxy.stop());
     const askOnce = await client(proxy);
     for (let i = 0; i < 20; i++) expect(await askOnce()).toBe("alive");
     const attempts = Array.from(proxy.service.loads, (load) => proxy.service.stats.of(load).begun);

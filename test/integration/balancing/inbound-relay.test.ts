@@ -8,13 +8,7 @@ import { startTextServer } from "../../support/control-plane/text-server.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { startInboundTo } from "../../support/proxy/inbound.ts";
-import {
-  closedPort,
-  endpointAtPort,
-  sendRaw,
-  startProxy,
-  type TestProxyOptions,
-} from "../../support/proxy/proxy.ts";
+import { closedPort, proxyToPorts, sendRaw } from "../../support/proxy/proxy.ts";
 import { alwaysRespondWith, startRawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 import { proxyEchoClient, startGrpcProxy } from "../../support/proxy/relayed-grpc.ts";
 
@@ -23,19 +17,12 @@ import { proxyEchoClient, startGrpcProxy } from "../../support/proxy/relayed-grp
  * agent.
  */
 
-async function proxyTo(ports: readonly number[], options?: TestProxyOptions) {
-  const endpoints = ports.map((port, i) => endpointAtPort(`orders-${i}`, port));
-  const proxy = await startProxy(endpoints, options);
-  onTestFinished(() => proxy.stop());
-  return proxy;
-}
-
 test("interim responses, chunks and trailers arrive as they were sent", async () => {
   const answer =
     "HTTP/1.1 103 Early Hints\r\nlink: </a>\r\n\r\nHTTP/1.1 200 Fine\r\nA: b\r\nTransfer-Encoding: chunked\r\n\r\n" +
     "3\r\nabc\r\n0\r\nsum: 1\r\n\r\n";
   const { port } = await startRawEndpoint(alwaysRespondWith(answer));
-  const proxy = await proxyTo([await startInboundTo(port)]);
+  const proxy = await proxyToPorts([await startInboundTo(port)]);
   const got = await sendRaw(
     proxy.port,
     "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n",
@@ -45,7 +32,7 @@ test("interim responses, chunks and trailers arrive as they were sent", async ()
 
 test("with Expect: 100-continue, the body is sent only after the program asks for it", async () => {
   const { port } = await aServer((request, response) => request.pipe(response));
-  const proxy = await proxyTo([await startInboundTo(port)]);
+  const proxy = await proxyToPorts([await startInboundTo(port)]);
   const steps: string[] = [];
   await new Promise<void>((resolve, reject) => {
     const headers = { host: "orders.weir", expect: "100-continue", "content-length": "4" };
@@ -69,7 +56,7 @@ test("a WebSocket carries messages both ways", async () => {
   new WebSocketServer({ server }).on("connection", (socket) =>
     socket.on("message", (data) => socket.send(data)),
   );
-  const proxy = await proxyTo([await startInboundTo(port)]);
+  const proxy = await proxyToPorts([await startInboundTo(port)]);
   const socket = new WebSocket(`ws://${proxy.address}/`, { headers: { host: "orders.weir" } });
   onTestFinished(() => socket.terminate());
   socket.on("open", () => socket.send("hello"));
@@ -86,7 +73,7 @@ test("a client disconnect closes the request at the program", async () => {
     response.on("close", () => end("closed"));
     client.destroy();
   });
-  const proxy = await proxyTo([await startInboundTo(port)]);
+  const proxy = await proxyToPorts([await startInboundTo(port)]);
   const client = connect(proxy.port, "127.0.0.1");
   client.write("GET / HTTP/1.1\r\nhost: orders.weir\r\n\r\n");
   expect(await ended).toBe("closed");
@@ -97,7 +84,7 @@ test("a request whose connection the program resets is retried only if it is ide
   const { port } = await aServer((_, response) => response.end("answered"));
   const ports = [await startInboundTo(breaking.port), await startInboundTo(port)];
   const statusOf = async (method: string) => {
-    const proxy = await proxyTo(ports);
+    const proxy = await proxyToPorts(ports);
     const text = await sendRaw(
       proxy.port,
       `${method} / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n`,
@@ -113,7 +100,7 @@ test("a POST that the program has read before it crashed gets 502, with or witho
   const post = "POST / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";
   expect(await sendRaw(inbound, post)).toMatch(/^HTTP\/1.1 502 /);
   // A calling agent reports the failure itself, and so names the instance.
-  const proxy = await proxyTo([inbound]);
+  const proxy = await proxyToPorts([inbound]);
   expect(await sendRaw(proxy.port, post)).toMatch(/x-weir-reason: UR.*orders-0 at .*: it closed/s);
   const session = connectHttp2(`http://127.0.0.1:${inbound}`);
   onTestFinished(() => session.destroy());

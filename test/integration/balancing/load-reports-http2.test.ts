@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import { Metadata, type ServerOptions } from "@grpc/grpc-js";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { reportLoadInterceptor } from "../../../src/apps/library/main.ts";
 import type { Protocol } from "../../../src/shared/core/instance.ts";
 import { startTextServer } from "../../support/control-plane/text-server.ts";
@@ -21,7 +21,6 @@ const GRPC_REPORT = "endpoint-load-metrics-bin";
 async function anAgent(port: number, protocol: Protocol) {
   const endpoint = endpointAtPort("orders-0", port, undefined, protocol);
   const proxy = await startProxy([endpoint], { settings: { policy: "adaptive" } });
-  onTestFinished(() => proxy.stop());
   return { proxy, reports: () => [...proxy.service.loads].flatMap(({ report }) => report ?? []) };
 }
 

@@ -35,7 +35,6 @@ async function anAgent(
   }));
   const settings = { policy, locality: { ...NO_LOCALITY, zone } };
   const proxy: TestProxy = await startProxy(endpoints, { settings });
-  onTestFinished(() => proxy.stop());
   const ask = async (headers: Record<string, string> = {}) => {
     const answer = await request(proxy.url, { headers: { host: "orders.weir", ...headers } });
     return { headers: answer.headers, text: await answer.body.text() };

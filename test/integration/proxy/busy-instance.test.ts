@@ -25,7 +25,6 @@ async function proxyTo(port: number, connectTimeoutMs = 20_000) {
   const proxy = await startProxy([endpointAtPort("a", port, undefined, "http2")], {
     settings: { connectTimeoutMs, requestTimeoutMs: 3_600_000, retryAttempts: 0 },
   });
-  onTestFinished(() => proxy.stop());
   return { proxy, client: new Http2Client(proxy) };
 }
 
@@ -59,7 +58,6 @@ test("an overloaded agent still checks each request's own host and token before 
     onChange() {},
   };
   const proxy = await startProxy([], { listener: { security: { tokens } } });
-  onTestFinished(() => proxy.stop());
   const client = new Http2Client(proxy);
   const ask = async (token: string, host = "orders.weir") => {
     const headers = { ":authority": host, "proxy-authorization": `Bearer ${token}` };

@@ -18,9 +18,7 @@ import { startRawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 /** Tests clients and services that use different HTTP versions. */
 
 async function proxyTo(port: number, protocol: "http1" | "http2"): Promise<TestProxy> {
-  const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, protocol)]);
-  onTestFinished(() => proxy.stop());
-  return proxy;
+  return startProxy([endpointAtPort("orders-0", port, undefined, protocol)]);
 }
 
 /** Returns an HTTP/2 client that reaches an HTTP/1.1 service through a proxy. */
@@ -108,7 +106,6 @@ test("HTTP/2 to HTTP/1.1: an early response ends the unfinished request", async 
   });
   const settings = { requestTimeoutMs: 600_000 };
   const proxy = await startProxy([endpointAtPort("orders-0", port)], { settings });
-  onTestFinished(() => proxy.stop());
   const upload = new Http2Client(proxy).start({ method: "POST" });
   expect(Buffer.concat(await upload.toArray()).toString()).toBe("too much");
   await waitUntil("nothing is in flight", () => proxy.path.inFlight === 0);

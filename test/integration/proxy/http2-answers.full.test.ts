@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import {
   DATA,
   END_HEADERS,
@@ -34,7 +34,6 @@ async function proxyTo(answer: readonly Part[]) {
   const endpoint = await startRawHttp2Endpoint(answer);
   const orders = endpointAtPort("orders-0", endpoint.port, undefined, "http2");
   const proxy = await startProxy([orders], { settings });
-  onTestFinished(() => proxy.stop());
   return { proxy, endpoint };
 }
 

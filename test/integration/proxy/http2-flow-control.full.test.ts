@@ -54,11 +54,9 @@ function sized({ url }: Http2ServerRequest, response: Http2ServerResponse) {
 
 async function proxyTo(port: number, protocol: "http1" | "http2") {
   const settings = { idleTimeoutMs: 600_000, requestTimeoutMs: 600_000, connectTimeoutMs: 60_000 };
-  const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, protocol)], {
+  return startProxy([endpointAtPort("orders-0", port, undefined, protocol)], {
     settings,
   });
-  onTestFinished(() => proxy.stop());
-  return proxy;
 }
 
 /** Starts a proxy whose connection to a high-latency instance has grown its window to several megabytes. */

@@ -1,5 +1,5 @@
 import { connect } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import {
   ACK,
   CLIENT_PREFACE,
@@ -50,7 +50,6 @@ const LAST_PING = frame(PING, 0, "ff".repeat(8));
 async function errorsAfter(frames: readonly Http2Frame[]): Promise<string> {
   const { port } = await startRawHttp2Endpoint([]);
   const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, "http2")]);
-  onTestFinished(() => proxy.stop());
   const socket = connect(proxy.port, "127.0.0.1");
   socket.write(
     Buffer.concat([CLIENT_PREFACE, ...[frame(SETTINGS, 0), ...frames, LAST_PING].map(encodeFrame)]),

@@ -6,11 +6,16 @@ import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
-import { endpointAtPort, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
+import {
+  endpointAtPort,
+  proxyToPorts,
+  startProxy,
+  type TestProxy,
+} from "../../support/proxy/proxy.ts";
 
 /** Tests plain HTTP/2 (not gRPC) between HTTP/2 clients and services. */
 
@@ -18,12 +23,8 @@ type Listener = (request: Http2ServerRequest, response: Http2ServerResponse) => 
 
 async function proxyTo(...listeners: readonly Listener[]): Promise<TestProxy> {
   const servers = await Promise.all(listeners.map((listener) => startHttp2Server(listener)));
-  const endpoints = servers.map(({ port }, index) =>
-    endpointAtPort(`orders-${index}`, port, undefined, "http2"),
-  );
-  const proxy = await startProxy(endpoints);
-  onTestFinished(() => proxy.stop());
-  return proxy;
+  const ports = servers.map(({ port }) => port);
+  return proxyToPorts(ports, {}, "http2");
 }
 
 test("an HTTP/2 request reaches its service with x-forwarded headers", async () => {
@@ -52,7 +53,6 @@ test("an upload may outlast the request timeout as long as it makes progress", a
   const { port } = await startHttp2Server(echoHttp2);
   const endpoint = endpointAtPort("orders-0", port, undefined, "http2");
   const proxy = await startProxy([endpoint], { settings: { requestTimeoutMs: 1_000 } });
-  onTestFinished(() => proxy.stop());
   const client = new Http2Client(proxy);
   const upload = client.start({ method: "POST" });
   for (let count = 0; count < 40; count++) {
@@ -161,7 +161,6 @@ test("clients and services may use any HPACK table size", async () => {
     const settings = { headerTableSize };
     const { port } = await startHttp2Server(echoHttp2, settings);
     const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, "http2")]);
-    onTestFinished(() => proxy.stop());
     const client = new Http2Client(proxy, settings);
     for (let count = 0; count < 3; count++) expect((await client.ask()).status).toBe(200);
   }
@@ -188,7 +187,6 @@ test("a response that the client never reads times out, and does not count as an
   });
   const orders = endpointAtPort("orders-0", port, undefined, "http2");
   const proxy = await startProxy([orders], { settings: { idleTimeoutMs: 200 } });
-  onTestFinished(() => proxy.stop());
   const stream = new Http2Client(proxy).start();
   stream.on("error", () => undefined);
   stream.end();

@@ -7,7 +7,7 @@ import {
 } from "node:http2";
 import { setTimeout as delay } from "node:timers/promises";
 import { Metadata } from "@grpc/grpc-js";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { startTextServer } from "../../support/control-plane/text-server.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -32,9 +32,7 @@ async function proxyTo(
   // These tests leave streams unread while other streams finish, which takes long on a busy machine.
   const settings = { idleTimeoutMs: 300_000, requestTimeoutMs: 300_000 };
   const endpoint = endpointAtPort("orders-0", port, undefined, "http2");
-  const proxy = await startProxy([endpoint], { settings });
-  onTestFinished(() => proxy.stop());
-  return proxy;
+  return startProxy([endpoint], { settings });
 }
 
 test("a client that reads slowly does not block other clients", async () => {
@@ -208,7 +206,6 @@ test("the proxy refuses new streams from a client that has too many unread respo
 test("headers above the instance's own limit yield 431 for HTTP/1.1 and HTTP/2 clients", async () => {
   const { port, sessions } = await startHttp2Server(echoHttp2, { maxHeaderListSize: 8_192 });
   const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, "http2")]);
-  onTestFinished(() => proxy.stop());
   const client = new Http2Client(proxy);
   const large = { headers: { large: "x".repeat(9_000) } };
   for (const { status, body } of [await client.ask(large), await sendRequestTo(proxy, large)]) {
@@ -243,7 +240,6 @@ test("calls to a frozen instance fail early only for clients that use keepalive"
   const endpoint = await startRawHttp2Endpoint([]);
   const orders = endpointAtPort("orders-0", endpoint.port, undefined, "grpc");
   const proxy = await startProxy([orders], { settings: { idleTimeoutMs: 300_000 } });
-  onTestFinished(() => proxy.stop());
   const patient = proxyEchoClient(proxy).say();
   const pinging = proxyEchoClient(proxy, { "grpc.keepalive_time_ms": 20 }).say();
   await waitUntil("both have arrived", () => proxy.service.stats.inFlight === 2);
@@ -264,7 +260,6 @@ test("calls to an idle instance stay open while it answers keepalive probes", as
   const { port, sessions } = await startHttp2Server(() => undefined);
   const orders = endpointAtPort("orders-0", port, undefined, "grpc");
   const proxy = await startProxy([orders]);
-  onTestFinished(() => proxy.stop());
   void proxyEchoClient(proxy, { "grpc.keepalive_time_ms": 20 }).say();
   await waitUntil("it is connected", () => sessions.size === 1);
   let probeCount = 0;

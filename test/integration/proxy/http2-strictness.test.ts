@@ -86,7 +86,6 @@ async function sharedProxy(protocol: "http1" | "http2") {
           echoRequestAsJson(request, response);
         });
   const proxy = await startProxy([endpointAtPort("orders-0", server.port, undefined, protocol)]);
-  onTestFinished(() => proxy.stop());
   return { proxy, seen };
 }
 
@@ -162,7 +161,6 @@ test("an oversized response head yields 502 and does not affect other responses"
     echoHttp2(request, response);
   });
   const proxy = await startProxy([endpointAtPort("orders-0", port, undefined, "http2")]);
-  onTestFinished(() => proxy.stop());
   const client = new Http2Client(proxy);
   const other = client.start({ method: "POST" });
   other.write("still ");

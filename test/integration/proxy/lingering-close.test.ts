@@ -11,7 +11,6 @@ test("a late byte from the client does not cut off the last response of a connec
   const server = await startServer((_request, response) => response.end(body));
   onTestFinished(() => server.stop());
   const proxy = await startProxy([endpointAtPort("a", server.port)]);
-  onTestFinished(() => proxy.stop());
   const client = connect(proxy.port, "127.0.0.1").pause();
   await once(client, "connect");
   client.write("GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n\r\n");

@@ -27,7 +27,6 @@ async function aFullPool(settings: Partial<ServiceSettings>) {
   const proxy = await startProxy([endpointAtPort("a", server.port)], {
     settings: { ...ONE_CONNECTION, ...settings },
   });
-  onTestFinished(() => proxy.stop());
   const first = sendRequestTo(proxy, { path: "/held" });
   await waitUntil(() => expect(held).toHaveLength(1));
   const finish = async () => {
@@ -66,7 +65,6 @@ test("requests that time out in the pool's queue are not reported as connect fai
   onTestFinished(() => server.stop());
   const settings = { ...ONE_CONNECTION, maxConnectionsPerEndpoint: 4, requestTimeoutMs: 1_000 };
   const proxy = await startProxy([endpointAtPort("a", server.port)], { settings });
-  onTestFinished(() => proxy.stop());
   const responses = await Promise.all(Array.from({ length: 40 }, () => sendRequestTo(proxy)));
   const bodies = responses.filter(({ status }) => status !== 504).map(({ body }) => body);
   for (const body of bodies) expect(body).toContain("all 4 connections to it are in use");
@@ -82,7 +80,6 @@ async function aFullTcpPool(
     priority: priorities[i] ?? 0,
   }));
   const proxy = await startProxy(endpoints, { settings: { ...ONE_CONNECTION, ...settings } });
-  onTestFinished(proxy.stop);
   const listener = await openTestTcpListener(proxy);
   const open = (text: string) => {
     const socket = listener.open();

@@ -17,9 +17,7 @@ import {
 import { alwaysRespondWith, startRawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
 async function proxyTo(port: number, options?: TestProxyOptions) {
-  const proxy = await startProxy([endpointAtPort("orders-0", port)], options);
-  onTestFinished(() => proxy.stop());
-  return proxy;
+  return startProxy([endpointAtPort("orders-0", port)], options);
 }
 
 /** Connects a raw client that records the data it receives. The client reads nothing while paused. */

@@ -1,40 +1,17 @@
 import { request as httpRequest } from "node:http";
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
-import {
-  closedPort,
-  endpointAtPort,
-  sendRaw,
-  startProxy,
-  startServer,
-  type TestProxy,
-  type TestProxyOptions,
-} from "../../support/proxy/proxy.ts";
-
-const cleanups: (() => Promise<void>)[] = [];
-
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
+import { closedPort, proxyToPorts, sendRaw, startServer } from "../../support/proxy/proxy.ts";
 
 async function server(listener: Parameters<typeof startServer>[0]): Promise<number> {
-  const started = await startServer(listener);
-  cleanups.push(started.stop);
-  return started.port;
-}
-
-async function proxyTo(ports: readonly number[], options?: TestProxyOptions): Promise<TestProxy> {
-  const endpoints = ports.map((port, index) => endpointAtPort(`orders-${index}`, port));
-  const proxy = await startProxy(endpoints, options);
-  cleanups.push(proxy.stop);
-  return proxy;
+  return (await startServer(listener)).port;
 }
 
 test("a refused connection is retried on another endpoint, for any method", async () => {
   const dead = await closedPort();
   const alive = await server(echoRequestAsJson);
-  const proxy = await proxyTo([dead, alive]);
+  const proxy = await proxyToPorts([dead, alive]);
   for (let i = 0; i < 4; i++) {
     const { status } = await sendRequestTo(proxy, { method: "POST", body: "once" });
     expect(status).toBe(200);
@@ -45,7 +22,7 @@ test("a refused connection is retried on another endpoint, for any method", asyn
 
 test("with retries disabled, a refused connection yields a 502 that names the endpoint", async () => {
   const dead = await closedPort();
-  const proxy = await proxyTo([dead], { settings: { retryAttempts: 0 } });
+  const proxy = await proxyToPorts([dead], { settings: { retryAttempts: 0 } });
   const { status, headers, body } = await sendRequestTo(proxy);
   expect(status).toBe(502);
   expect(headers["x-weir-reason"]).toBe("UF");
@@ -56,7 +33,7 @@ test("with retries disabled, a refused connection yields a 502 that names the en
 
 test("if all attempts fail, the 502 response lists every endpoint that was tried", async () => {
   const ports = [await closedPort(), await closedPort(), await closedPort()];
-  const { status, body } = await sendRequestTo(await proxyTo(ports));
+  const { status, body } = await sendRequestTo(await proxyToPorts(ports));
   expect(status).toBe(502);
   expect(body).toContain("after 3 attempts");
   for (const port of ports) expect(body).toContain(`:${port}`);
@@ -71,7 +48,7 @@ test.each([
   "after the endpoint resets the connection, a $method request gets the status $status",
   async ({ method, status }) => {
     const cutting = await server((request) => request.socket.destroy());
-    const proxy = await proxyTo([cutting, await server(echoRequestAsJson)]);
+    const proxy = await proxyToPorts([cutting, await server(echoRequestAsJson)]);
     const statuses = [
       await sendRequestTo(proxy, { method }),
       await sendRequestTo(proxy, { method }),
@@ -86,7 +63,7 @@ test("a small response that is truncated is retried on another endpoint", async 
     response.write("only half");
     setImmediate(() => response.destroy());
   });
-  const proxy = await proxyTo([breaking, await server(echoRequestAsJson)]);
+  const proxy = await proxyToPorts([breaking, await server(echoRequestAsJson)]);
   const answers = [await sendRequestTo(proxy), await sendRequestTo(proxy)];
   expect(answers.map(({ status }) => status)).toEqual([200, 200]);
   expect(proxy.service.stats.retries).toBeGreaterThan(0);
@@ -97,14 +74,14 @@ test("a large response that the endpoint aborts is aborted at the client without
     response.writeHead(200, { "content-length": "1000000" });
     response.write("x".repeat(50_000), () => response.destroy());
   });
-  const proxy = await proxyTo([breaking]);
+  const proxy = await proxyToPorts([breaking]);
   await expect(sendRequestTo(proxy)).rejects.toThrow("aborted");
   expect(proxy.service.stats).toMatchObject({ failed: 1, retries: 0 });
 });
 
 test("an endpoint that does not respond yields a 504", async () => {
   const silent = await server(() => {});
-  const proxy = await proxyTo([silent], { settings: { requestTimeoutMs: 50 } });
+  const proxy = await proxyToPorts([silent], { settings: { requestTimeoutMs: 50 } });
   const { status, headers } = await sendRequestTo(proxy);
   expect(status).toBe(504);
   expect(headers["x-weir-reason"]).toBe("UT");
@@ -113,7 +90,7 @@ test("an endpoint that does not respond yields a 504", async () => {
 
 test("an endpoint that does not speak HTTP yields a 502", async () => {
   const port = await server((request) => request.socket.end("SSH-2.0-x\r\n"));
-  const { status, headers } = await sendRequestTo(await proxyTo([port]));
+  const { status, headers } = await sendRequestTo(await proxyToPorts([port]));
   expect(status).toBe(502);
   expect(headers["x-weir-reason"]).toBe("UP");
 });
@@ -125,7 +102,7 @@ test.each([
 ])(
   "an incomplete %s body yields a %i and does not count as an endpoint failure",
   async (method, status) => {
-    const proxy = await proxyTo([await server(echoRequestAsJson)], {
+    const proxy = await proxyToPorts([await server(echoRequestAsJson)], {
       settings: { requestTimeoutMs: 50 },
     });
     const head = `${method} / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n`;
@@ -145,7 +122,7 @@ test("a request above the in-flight limit gets a 503", async () => {
     waiting.push(() => response.end("late"));
     release();
   });
-  const proxy = await proxyTo([port], { maxInFlight: 1 });
+  const proxy = await proxyToPorts([port], { maxInFlight: 1 });
   const first = sendRequestTo(proxy);
   await arrived;
   const second = await sendRequestTo(proxy);
@@ -170,7 +147,7 @@ test("a client disconnect cancels the upstream request", async () => {
     request.resume();
     arrive();
   });
-  const proxy = await proxyTo([port]);
+  const proxy = await proxyToPorts([port]);
   const request = httpRequest({ port: proxy.port, headers: { host: "orders.weir" } });
   request.on("error", () => {});
   request.end();

@@ -1,13 +1,11 @@
 import { connect } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { endpointAtPort, sendRaw, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 import { alwaysRespondWith, startRawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
 async function proxyTo(port: number): Promise<TestProxy> {
-  const proxy = await startProxy([endpointAtPort("orders-0", port)]);
-  onTestFinished(() => proxy.stop());
-  return proxy;
+  return startProxy([endpointAtPort("orders-0", port)]);
 }
 
 const HOST = "Host: orders.weir\r\n";

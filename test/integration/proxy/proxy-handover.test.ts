@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { Agent, request as httpRequest } from "node:http";
 import { connect, type Socket } from "node:net";
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
@@ -17,25 +17,15 @@ const GRACE_MS = 20_000;
 /** The number of clients. Each client sends requests back to back on its own keep-alive connection. */
 const CLIENT_COUNT = 8;
 
-const cleanups: (() => Promise<void>)[] = [];
-
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
-
 async function proxyTo(port: number, listen?: string, takeOver = false): Promise<TestProxy> {
-  const proxy = await startProxy([endpointAtPort("orders-0", port)], {
+  return startProxy([endpointAtPort("orders-0", port)], {
     ...(listen === undefined ? {} : { listen }),
     takeOver,
   });
-  cleanups.push(async () => proxy.pools.destroy());
-  return proxy;
 }
 
 async function server(): Promise<number> {
-  const started = await startServer((_request, response) => response.end("ok"));
-  cleanups.push(started.stop);
-  return started.port;
+  return (await startServer((_request, response) => response.end("ok"))).port;
 }
 
 function ask(port: number, agent: Agent): Promise<string> {
@@ -70,7 +60,6 @@ test.runIf(IS_LINUX)(
     const reach = (total: number) => waitUntil(() => expect(count.total).toBeGreaterThan(total));
     await reach(200);
     const successor = await proxyTo(endpoint, former.address, true);
-    cleanups.push(() => successor.listener.stop(0));
     await reach(count.total + 200);
     const stopped = former.listener.stop(GRACE_MS);
     await stopped;
@@ -94,7 +83,6 @@ test("a stopping listener finishes in-flight requests and responds with Connecti
     waiting.push(() => response.end("late"));
     arrive();
   });
-  cleanups.push(slow.stop);
   const proxy = await proxyTo(slow.port);
   const agent = new Agent({ keepAlive: true });
   const answer = ask(proxy.port, agent);
@@ -132,7 +120,6 @@ test.runIf(IS_LINUX)(
   async () => {
     const endpoint = await server();
     const first = await proxyTo(endpoint);
-    cleanups.push(() => first.listener.stop(0));
     const second = proxyTo(endpoint, first.address);
     await expect(second).rejects.toThrow(`port ${first.port}`);
     await expect(proxyTo(endpoint, first.address)).rejects.toThrow("--take-over");
@@ -157,7 +144,6 @@ test("a client whose response completes during the agent's shutdown can send one
       waiting.push(() => response.end());
     }
   });
-  cleanups.push(started.stop);
   const proxy = await proxyTo(started.port);
   const socket = connect(proxy.port, "127.0.0.1").setEncoding("latin1");
   let received = "";

@@ -15,10 +15,7 @@ async function proxyTo(
   settings: Partial<ServiceSettings>,
 ): Promise<TestProxy> {
   const server = await startServer(listener);
-  onTestFinished(() => server.stop());
-  const proxy = await startProxy([endpointAtPort("orders-0", server.port)], { settings });
-  onTestFinished(() => proxy.stop());
-  return proxy;
+  return startProxy([endpointAtPort("orders-0", server.port)], { settings });
 }
 
 const HEAD = "POST / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n";

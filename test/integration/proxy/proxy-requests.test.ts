@@ -1,37 +1,21 @@
 import { createServer, request as httpRequest } from "node:http";
-import { afterEach, expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { OutsideHosts } from "../../../src/proxy/request/outside-hosts.ts";
 import { echoRequestAsJson, sendRequestTo } from "../../support/proxy/http-client.ts";
 import {
   endpointAtPort,
+  proxyToPorts,
   sendRaw,
   startProxy,
   startServer,
-  type TestProxy,
-  type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
 
-const cleanups: (() => Promise<void>)[] = [];
-
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
-
 async function server(listener: Parameters<typeof startServer>[0]): Promise<number> {
-  const started = await startServer(listener);
-  cleanups.push(started.stop);
-  return started.port;
-}
-
-async function proxyTo(ports: readonly number[], options?: TestProxyOptions): Promise<TestProxy> {
-  const endpoints = ports.map((port, index) => endpointAtPort(`orders-${index}`, port));
-  const proxy = await startProxy(endpoints, options);
-  cleanups.push(proxy.stop);
-  return proxy;
+  return (await startServer(listener)).port;
 }
 
 test("an HTTP/1.1 request reaches its service with x-forwarded headers", async () => {
-  const proxy = await proxyTo([await server(echoRequestAsJson)]);
+  const proxy = await proxyToPorts([await server(echoRequestAsJson)]);
   const { status, body } = await sendRequestTo(proxy, {
     path: "/a?b=c",
     headers: { accept: "text/x" },
@@ -53,7 +37,7 @@ test("an HTTP/1.1 request reaches its service with x-forwarded headers", async (
 });
 
 test("the proxy extends a request's forwarding headers and strips its hop-by-hop headers", async () => {
-  const proxy = await proxyTo([await server(echoRequestAsJson)]);
+  const proxy = await proxyToPorts([await server(echoRequestAsJson)]);
   const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00";
   const { body } = await sendRequestTo(proxy, {
     headers: {
@@ -94,7 +78,7 @@ test("the proxy strips a response's hop-by-hop headers and keeps repeated header
     ]);
     response.end("ok");
   });
-  const { headers } = await sendRequestTo(await proxyTo([port]));
+  const { headers } = await sendRequestTo(await proxyToPorts([port]));
   expect(headers["set-cookie"]).toEqual(["a=1", "b=2"]);
   expect(headers["x-kept"]).toBe("yes");
   expect(headers).not.toHaveProperty("x-private");
@@ -108,7 +92,7 @@ test.each([
   { method: "DELETE", body: "with a body" },
   { method: "GET", body: "with a body" },
 ])("the body of a $method request is forwarded", async ({ method, body }) => {
-  const proxy = await proxyTo([await server(echoRequestAsJson)]);
+  const proxy = await proxyToPorts([await server(echoRequestAsJson)]);
   const headers = { "content-length": String(body.length) };
   const answer = await sendRequestTo(proxy, { method, body, headers });
   expect(JSON.parse(answer.body)).toMatchObject({ method, body });
@@ -117,7 +101,7 @@ test.each([
 test("a small binary response is forwarded byte for byte", async () => {
   const bytes = Buffer.from(Array.from({ length: 1_024 }, (_, i) => i & 255));
   const port = await server((_request, response) => response.end(bytes));
-  const proxy = await proxyTo([port]);
+  const proxy = await proxyToPorts([port]);
   const received = await sendRaw(
     proxy.port,
     "GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n\r\n",
@@ -127,7 +111,7 @@ test("a small binary response is forwarded byte for byte", async () => {
 });
 
 test("a chunked request is forwarded as a single request", async () => {
-  const proxy = await proxyTo([await server(echoRequestAsJson)]);
+  const proxy = await proxyToPorts([await server(echoRequestAsJson)]);
   const headers = { "transfer-encoding": "chunked" };
   const answer = await sendRequestTo(proxy, { method: "POST", body: "in chunks", headers });
   expect(JSON.parse(answer.body)).toMatchObject({ body: "in chunks" });
@@ -139,7 +123,7 @@ test("HEAD, 204 and 304 have no body and keep the connection usable", async () =
     else if (request.url === "/304") response.writeHead(304, { etag: '"x"' }).end();
     else response.writeHead(200, { "content-length": "1000" }).end("x".repeat(1_000));
   });
-  const proxy = await proxyTo([port]);
+  const proxy = await proxyToPorts([port]);
   const line = (method: string, path: string, rest = "") =>
     `${method} ${path} HTTP/1.1\r\nHost: orders.weir\r\n${rest}\r\n`;
   const received = await sendRaw(
@@ -160,7 +144,7 @@ test("HEAD, 204 and 304 have no body and keep the connection usable", async () =
 });
 
 test("an absolute-form target, as sent by http_proxy clients, overrides the Host header for routing", async () => {
-  const proxy = await proxyTo([await server(echoRequestAsJson)]);
+  const proxy = await proxyToPorts([await server(echoRequestAsJson)]);
   const path = "http://orders.weir/x?y";
   const { body } = await sendRequestTo(proxy, { path, headers: { host: "elsewhere.weir" } });
   expect(JSON.parse(body)).toMatchObject({ url: "/x?y", headers: { host: "orders.weir" } });
@@ -175,7 +159,7 @@ test.each([
     const serviceOf = (service: string) => ({ namespace: "default", service });
     const undeclared = { isInPod: true, isService: () => true, serviceOf } as never;
     const handler = { outside: new OutsideHosts(), undeclared };
-    const proxy = await proxyTo([await server(echoRequestAsJson)], { handler });
+    const proxy = await proxyToPorts([await server(echoRequestAsJson)], { handler });
     const { body } = await sendRequestTo(proxy, { path: "http://orders/", headers: { host } });
     expect(JSON.parse(body)).toMatchObject({ headers: { host: expected } });
   },
@@ -183,14 +167,14 @@ test.each([
 
 test("a request is routed to a service by its path prefix", async () => {
   const route = { pathPrefix: "/api", namespace: "default", service: "orders", stripPrefix: true };
-  const proxy = await proxyTo([await server(echoRequestAsJson)], { routes: [route] });
+  const proxy = await proxyToPorts([await server(echoRequestAsJson)], { routes: [route] });
   const { body } = await sendRequestTo(proxy, { path: "/api/x", headers: { host: "localhost" } });
   expect(JSON.parse(body)).toMatchObject({ url: "/x", headers: { host: "localhost" } });
 });
 
 test("a path prefix route rejects a foreign Host (DNS rebinding) with a 403 that names routeHosts", async () => {
   const route = { pathPrefix: "/api", namespace: "default", service: "orders", stripPrefix: true };
-  const proxy = await proxyTo([await server(echoRequestAsJson)], { routes: [route] });
+  const proxy = await proxyToPorts([await server(echoRequestAsJson)], { routes: [route] });
   const headers = { host: `page.example:${proxy.port}` };
   const answer = await sendRequestTo(proxy, { path: "/api/x", headers });
   expect(answer.status).toBe(403);
@@ -202,14 +186,14 @@ test("requests are balanced individually across endpoints", async () => {
   const ports = await Promise.all(
     ["a", "b", "c"].map((name) => server((_request, response) => response.end(name))),
   );
-  const proxy = await proxyTo(ports);
+  const proxy = await proxyToPorts(ports);
   const bodies: string[] = [];
   for (let i = 0; i < 6; i++) bodies.push((await sendRequestTo(proxy)).body);
   expect(bodies.sort().join("")).toBe("aabbcc");
 });
 
 test("a client that sends Expect: 100-continue gets 100 Continue, and its body is forwarded", async () => {
-  const proxy = await proxyTo([await server(echoRequestAsJson)]);
+  const proxy = await proxyToPorts([await server(echoRequestAsJson)]);
   const answer = await new Promise<string>((resolve, reject) => {
     const request = httpRequest({
       port: proxy.port,
@@ -227,7 +211,7 @@ test("a client that sends Expect: 100-continue gets 100 Continue, and its body i
 });
 
 test("Expect: 100-continue for an unknown service is rejected without waiting for the body", async () => {
-  const proxy = await proxyTo([]);
+  const proxy = await proxyToPorts([]);
   const received = await sendRaw(
     proxy.port,
     "POST / HTTP/1.1\r\nHost: nobody.weir\r\nExpect: 100-continue\r\nContent-Length: 5\r\n\r\n",
@@ -243,7 +227,7 @@ test.each([
 ])(
   "a request to $host, which has no endpoints, gets a $status with an explanation",
   async (expected) => {
-    const proxy = await proxyTo([]);
+    const proxy = await proxyToPorts([]);
     const { status, headers, body } = await sendRequestTo(proxy, {
       headers: { host: expected.host },
     });
@@ -257,9 +241,8 @@ test("the proxy reaches an endpoint on a Unix socket", async () => {
   const socketPath = `/tmp/weir-proxy-${process.pid}.sock`;
   const unix = createServer(echoRequestAsJson);
   await new Promise<void>((resolve) => unix.listen(socketPath, resolve));
-  cleanups.push(() => new Promise((resolve) => unix.close(() => resolve())));
+  onTestFinished(() => void unix.close());
   const proxy = await startProxy([endpointAtPort("u", 0, { kind: "unix", value: socketPath })]);
-  cleanups.push(proxy.stop);
   expect((await sendRequestTo(proxy)).status).toBe(200);
 });
 
@@ -268,7 +251,6 @@ test("the proxy reaches an endpoint whose address is a host name", async () => {
   const proxy = await startProxy([
     endpointAtPort("h", port, { kind: "hostname", value: "localhost" }),
   ]);
-  cleanups.push(proxy.stop);
   expect((await sendRequestTo(proxy)).status).toBe(200);
 });
 
@@ -286,8 +268,7 @@ test("retiring an endpoint lets its in-flight request finish and closes its idle
     waiting.push(() => response.end("slow"));
     finish();
   });
-  cleanups.push(started.stop);
-  const proxy = await proxyTo([started.port]);
+  const proxy = await proxyToPorts([started.port]);
   await sendRequestTo(proxy, { path: "/fast" });
   const slow = sendRequestTo(proxy, { path: "/slow" });
   await arrived;

@@ -33,11 +33,9 @@ const TOKENS = new TokenList([{ name: "app", token: TOKEN }]);
 async function secureProxy(security: ListenerSecurity): Promise<TestProxy> {
   const backend = await startServer(echoRequestAsJson);
   onTestFinished(() => backend.stop());
-  const proxy = await startProxy([endpointAtPort("orders-1", backend.port)], {
+  return startProxy([endpointAtPort("orders-1", backend.port)], {
     listener: { security },
   });
-  onTestFinished(() => proxy.stop());
-  return proxy;
 }
 
 function askTls({ port }: TestProxy, options: RequestOptions): Promise<TestResponse> {

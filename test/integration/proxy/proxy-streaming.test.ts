@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { connect } from "node:net";
 import { Readable } from "node:stream";
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
   endpointAtPort,
@@ -21,18 +21,9 @@ const MAX_BUFFERED_BYTES = 32 * MIB;
 
 const UPLOAD_BYTES = 100 * MIB;
 
-const cleanups: (() => Promise<void>)[] = [];
-
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
-
 async function proxyTo(listener: Parameters<typeof startServer>[0]): Promise<TestProxy> {
   const server = await startServer(listener);
-  cleanups.push(server.stop);
-  const proxy = await startProxy([endpointAtPort("orders-0", server.port)]);
-  cleanups.push(proxy.stop);
-  return proxy;
+  return startProxy([endpointAtPort("orders-0", server.port)]);
 }
 
 /** A stream of `total` bytes that counts how many bytes have been read. */

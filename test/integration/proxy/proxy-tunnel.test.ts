@@ -2,7 +2,6 @@ import { readFileSync } from "node:fs";
 import { createServer as createTlsServer } from "node:https";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import type { Protocol } from "../../../src/shared/core/instance.ts";
 import { serveLocally } from "../../support/harness/local-server.ts";
 import { hasTool } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
@@ -11,12 +10,10 @@ import { TestCa } from "../../support/identity/certificates.ts";
 import { waitUntilProxyIdle } from "../../support/proxy/nothing-left.ts";
 import {
   closedPort,
-  endpointAtPort,
+  proxyToPorts,
   sendRaw,
-  startProxy,
   startServer,
   type TestProxy,
-  type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
 import { echoSocket, readUntilText, startTcpService } from "../../support/proxy/tcp-service.ts";
 import { connectViaProxy } from "../../support/proxy/tunnel.ts";
@@ -25,7 +22,7 @@ const CONNECT = "CONNECT orders.weir:80 HTTP/1.1\r\nHost: orders.weir:80\r\n\r\n
 const GET = "GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n\r\n";
 
 test("Node's built-in fetch with http_proxy is load-balanced per request", async () => {
-  const proxy = await proxyTo([await named("a"), await named("b")]);
+  const proxy = await proxyToPorts([await named("a"), await named("b")]);
   const script = `
     for (let i = 0; i < 4; i++) console.log(await (await fetch("http://orders.weir/")).text());`;
   const env = { NODE_USE_ENV_PROXY: "1", http_proxy: proxy.url, no_proxy: "" };
@@ -40,8 +37,8 @@ test.runIf(hasTool("curl"))(
     const { cert, key } = new TestCa(scratchFolder()).issue({ names: "DNS:orders.weir" });
     const pair = { cert: readFileSync(cert), key: readFileSync(key) };
     const server = createTlsServer(pair, (_request, response) => response.end("secret"));
-    const plain = await proxyTo([await named("plain")]);
-    const secure = await proxyTo([(await serveLocally(server)).port]);
+    const plain = await proxyToPorts([await named("plain")]);
+    const secure = await proxyToPorts([(await serveLocally(server)).port]);
     const curl = (proxy: TestProxy, url: string) =>
       output("curl", ["-sS", "--insecure", "--proxytunnel", "--proxy", proxy.url, url]);
     expect(await curl(plain, "http://orders.weir/")).toBe("plain");
@@ -59,7 +56,7 @@ test("a WebSocket goes through a tunnel", async () => {
   const sockets = new WebSocketServer({ server });
   sockets.on("connection", (socket) => socket.on("message", (data) => socket.send(data)));
   onTestFinished(stop);
-  const proxy = await proxyTo([port]);
+  const proxy = await proxyToPorts([port]);
   const { socket } = await connectViaProxy(proxy.port, "orders.weir:80");
   const client = new WebSocket("ws://orders.weir/chat", { createConnection: () => socket });
   await new Promise((resolve) => client.once("open", resolve));
@@ -71,14 +68,14 @@ test("a WebSocket goes through a tunnel", async () => {
 });
 
 test("bytes sent immediately after the CONNECT request are not lost", async () => {
-  const proxy = await proxyTo([await named("a")]);
+  const proxy = await proxyToPorts([await named("a")]);
   const received = await sendRaw(proxy.port, CONNECT + GET);
   expect(received).toMatch(/^HTTP\/1\.1 200 Connection established\r\n\r\nHTTP\/1\.1 200 OK\r\n/);
 });
 
 test("in a tunnel to a tcp service, the server may send first", async () => {
   const service = await startTcpService((socket) => socket.end("220 ready\r\n"));
-  const proxy = await proxyTo([service.port], {}, "tcp");
+  const proxy = await proxyToPorts([service.port], {}, "tcp");
   const { status, socket } = await connectViaProxy(proxy.port, "orders.weir:25");
   expect(status).toBe(200);
   expect(await readUntilText(socket, "\n")).toBe("220 ready\r\n");
@@ -94,7 +91,7 @@ test.each([
   { words: "bytes that no text begins with", sent: "\x00\x00\x00\x08" },
   { words: "what could become HTTP, and does not go on", sent: "PING" },
 ])("a tunnel that starts with $words is relayed as plain TCP", async ({ sent }) => {
-  const proxy = await proxyTo([(await startTcpService(echoSocket)).port]);
+  const proxy = await proxyToPorts([(await startTcpService(echoSocket)).port]);
   const { socket } = await connectViaProxy(proxy.port, "orders.weir:6379");
   socket.write(sent);
   expect(await readUntilText(socket, sent)).toBe(sent);
@@ -105,7 +102,7 @@ test.each([
 test("a CONNECT to a host outside the mesh is rejected with a no_proxy hint", async () => {
   // Even a catch-all path route does not match a CONNECT.
   const route = { pathPrefix: "/", namespace: "default", service: "orders", stripPrefix: false };
-  const proxy = await proxyTo([await named("a")], { routes: [route] });
+  const proxy = await proxyToPorts([await named("a")], { routes: [route] });
   const answer = await connectViaProxy(proxy.port, "example.com:443");
   expect(answer).toMatchObject({ status: 502, reason: "NR" });
   expect(await answer.text).toContain("no_proxy=example.com");
@@ -118,7 +115,7 @@ test.each([
 ])(
   "a request in a tunnel to $host gets an error that explains why no instance is available",
   async ({ host, because }) => {
-    const proxy = await proxyTo([]);
+    const proxy = await proxyToPorts([]);
     const { status, socket } = await connectViaProxy(proxy.port, `${host}:80`);
     expect(status).toBe(200);
     socket.write(`GET / HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
@@ -129,7 +126,7 @@ test.each([
 );
 
 test("an absolute URL with a host outside the mesh is rejected with a no_proxy hint", async () => {
-  const proxy = await proxyTo([]);
+  const proxy = await proxyToPorts([]);
   const ask = (head: string) => sendRaw(proxy.port, `${head}\r\nConnection: close\r\n\r\n`);
   const outside = await ask("GET http://example.com/x HTTP/1.1\r\nHost: example.com");
   expect(outside).toMatch(/^HTTP\/1\.1 502 .*no_proxy=example\.com/s);
@@ -137,7 +134,7 @@ test("an absolute URL with a host outside the mesh is rejected with a no_proxy h
 });
 
 test("a CONNECT to an unreachable tcp service gets a 502", async () => {
-  const dead = await proxyTo([await closedPort()], {}, "tcp");
+  const dead = await proxyToPorts([await closedPort()], {}, "tcp");
   expect(await connectViaProxy(dead.port, "orders.weir:1")).toMatchObject({
     status: 502,
     reason: "UF",
@@ -146,7 +143,7 @@ test("a CONNECT to an unreachable tcp service gets a 502", async () => {
 });
 
 test("an upstream failure after the 200 response to CONNECT resets the client's connection", async () => {
-  const proxy = await proxyTo([await closedPort()]);
+  const proxy = await proxyToPorts([await closedPort()]);
   const { status, socket } = await connectViaProxy(proxy.port, "orders.weir:443");
   expect(status).toBe(200);
   const failed = new Promise<NodeJS.ErrnoException>((resolve) => socket.once("error", resolve));
@@ -164,7 +161,7 @@ test("revoking the token of a CONNECT request closes its tunnel", async () => {
       changed = listener;
     },
   };
-  const proxy = await proxyTo([await named("a")], { listener: { security: { tokens } } });
+  const proxy = await proxyToPorts([await named("a")], { listener: { security: { tokens } } });
   expect((await connectViaProxy(proxy.port, "orders.weir:80")).status).toBe(407);
   const headers = { "proxy-authorization": "Bearer right" };
   const { socket } = await connectViaProxy(proxy.port, "orders.weir:80", headers);
@@ -177,26 +174,13 @@ test("revoking the token of a CONNECT request closes its tunnel", async () => {
 });
 
 test("an unused tunnel is closed at shutdown like an idle connection", async () => {
-  const proxy = await proxyTo([await named("a")]);
+  const proxy = await proxyToPorts([await named("a")]);
   const { socket } = await connectViaProxy(proxy.port, "orders.weir:80");
   const closed = new Promise((resolve) => socket.once("close", resolve));
   socket.resume();
   await proxy.listener.stop(60_000, 0);
   await closed;
 });
-
-async function proxyTo(
-  ports: readonly number[],
-  options?: TestProxyOptions,
-  protocol?: Protocol,
-): Promise<TestProxy> {
-  const endpoints = ports.map((port, i) =>
-    endpointAtPort(`orders-${i}`, port, undefined, protocol),
-  );
-  const proxy = await startProxy(endpoints, options);
-  onTestFinished(proxy.stop);
-  return proxy;
-}
 
 /** Starts a server that responds with `name`, and returns its port. */
 async function named(name: string): Promise<number> {

@@ -1,39 +1,23 @@
 import { request as httpRequest } from "node:http";
-import { afterEach, expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
   closedPort,
-  endpointAtPort,
+  proxyToPorts,
   sendRaw,
-  startProxy,
   startServer,
   type TestProxy,
-  type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
 
-const cleanups: (() => Promise<void>)[] = [];
-
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
-
-async function proxyTo(ports: readonly number[], options?: TestProxyOptions): Promise<TestProxy> {
-  const endpoints = ports.map((port, index) => endpointAtPort(`orders-${index}`, port));
-  const proxy = await startProxy(endpoints, options);
-  cleanups.push(proxy.stop);
-  return proxy;
-}
-
 async function echoServer(): Promise<number> {
-  const { server, port, stop } = await startServer((_request, response) => response.end("plain"));
+  const { server, port } = await startServer((_request, response) => response.end("plain"));
   const sockets = new WebSocketServer({ server });
   sockets.on("connection", (socket) => {
     socket.on("message", (data, isBinary) => socket.send(data, { binary: isBinary }));
   });
-  cleanups.push(async () => {
+  onTestFinished(() => {
     for (const socket of sockets.clients) socket.terminate();
-    await stop();
   });
   return port;
 }
@@ -50,7 +34,7 @@ function once<T>(socket: WebSocket, event: string): Promise<T> {
 }
 
 test("a WebSocket carries messages both ways and counts as in flight until it closes", async () => {
-  const proxy = await proxyTo([await echoServer()]);
+  const proxy = await proxyToPorts([await echoServer()]);
   const socket = open(proxy);
   await once(socket, "open");
   const inFlight = () => proxy.service.inFlightOf("orders-0", "orders-0-run");
@@ -72,7 +56,7 @@ test("a WebSocket carries messages both ways and counts as in flight until it cl
 });
 
 test("a WebSocket upgrade is retried on another endpoint if the connection is refused", async () => {
-  const proxy = await proxyTo([await closedPort(), await echoServer()]);
+  const proxy = await proxyToPorts([await closedPort(), await echoServer()]);
   for (let i = 0; i < 2; i++) {
     const socket = open(proxy);
     await once(socket, "open");
@@ -82,7 +66,7 @@ test("a WebSocket upgrade is retried on another endpoint if the connection is re
 });
 
 test("a WebSocket upgrade gets a 502 with a reason if no endpoint accepts the connection", async () => {
-  const proxy = await proxyTo([await closedPort()]);
+  const proxy = await proxyToPorts([await closedPort()]);
   const answer = await new Promise<{ status: number; reason: unknown }>((resolve) => {
     open(proxy)
       .on("unexpected-response", (request, response) => {
@@ -97,12 +81,11 @@ test("a WebSocket upgrade gets a 502 with a reason if no endpoint accepts the co
 
 test("after a rejected upgrade, the following bytes are parsed as a new request", async () => {
   const paths: string[] = [];
-  const { port, stop } = await startServer((request, response) => {
+  const { port } = await startServer((request, response) => {
     paths.push(request.url ?? "");
     response.writeHead(403, { "x-why": "no" }).end("declined");
   });
-  cleanups.push(stop);
-  const proxy = await proxyTo([port]);
+  const proxy = await proxyToPorts([port]);
   const received = await sendRaw(
     proxy.port,
     "GET /chat HTTP/1.1\r\nHost: orders.weir\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n" +
@@ -117,7 +100,7 @@ test("after a rejected upgrade, the following bytes are parsed as a new request"
 });
 
 test("an h2c upgrade offer is ignored", async () => {
-  const proxy = await proxyTo([await echoServer()]);
+  const proxy = await proxyToPorts([await echoServer()]);
   const status = await new Promise((resolve, reject) => {
     const headers = {
       host: "orders.weir",
@@ -133,12 +116,11 @@ test("an h2c upgrade offer is ignored", async () => {
 });
 
 test("an upgrade request that the endpoint never answers gets a 504", async () => {
-  const { server, port, stop } = await startServer(() => {});
+  const { server, port } = await startServer(() => {});
   server.on("upgrade", (_request, socket) => {
-    cleanups.push(async () => void socket.destroy());
+    onTestFinished(() => void socket.destroy());
   });
-  cleanups.push(stop);
-  const proxy = await proxyTo([port], { settings: { requestTimeoutMs: 50 } });
+  const proxy = await proxyToPorts([port], { settings: { requestTimeoutMs: 50 } });
   const received = await sendRaw(
     proxy.port,
     "GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: Upgrade, close\r\nUpgrade: x\r\n\r\n",
@@ -148,11 +130,10 @@ test("an upgrade request that the endpoint never answers gets a 504", async () =
 });
 
 test("the client's WebSocket closes when the endpoint drops the connection", async () => {
-  const { server, port, stop } = await startServer(() => {});
+  const { server, port } = await startServer(() => {});
   const sockets = new WebSocketServer({ server });
   sockets.on("connection", (socket) => socket.terminate());
-  cleanups.push(stop);
-  const proxy = await proxyTo([port]);
+  const proxy = await proxyToPorts([port]);
   const socket = open(proxy);
   await once(socket, "close");
   await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
@@ -160,7 +141,7 @@ test("the client's WebSocket closes when the endpoint drops the connection", asy
 
 test("open WebSockets do not use up the connection limit for requests", async () => {
   const settings = { maxConnectionsPerEndpoint: 2, retryAttempts: 0, connectTimeoutMs: 10_000 };
-  const proxy = await proxyTo([await echoServer()], { settings });
+  const proxy = await proxyToPorts([await echoServer()], { settings });
   // Opens more WebSockets than the limit, so that some wait for a connection while others are upgraded.
   const sockets = Array.from({ length: 6 }, () => open(proxy));
   await Promise.all(sockets.map((socket) => once(socket, "open")));

@@ -49,12 +49,10 @@ type Listener = (request: IncomingMessage, response: Response) => void;
 async function proxyTo({ instance, agents }: Way, port: number, options?: TestProxyOptions) {
   const identity = agents === "2 joined" ? ORDERS : undefined;
   const first = agents === 1 ? port : await startInboundTo(port, instance, identity);
-  const proxy = await startProxy([endpointAtPort("orders-0", first, undefined, instance)], {
+  return startProxy([endpointAtPort("orders-0", first, undefined, instance)], {
     ...options,
     identity,
   });
-  onTestFinished(() => proxy.stop());
-  return proxy;
 }
 
 async function meshOf(way: Way, listener: Listener, options?: TestProxyOptions) {

@@ -25,9 +25,7 @@ const identity = await ca.identity("orders");
 const PATIENT = { connectTimeoutMs: 10_000, maxConnectionsPerEndpoint: 1_000 };
 
 async function proxyTo(port: number, settings: TestProxyOptions["settings"] = PATIENT) {
-  const proxy = await startProxy([endpointAtPort("orders-0", port)], { identity, settings });
-  onTestFinished(() => proxy.stop());
-  return proxy;
+  return startProxy([endpointAtPort("orders-0", port)], { identity, settings });
 }
 
 /** Starts a TCP relay in front of `port`. Tests can count and freeze the relay's connections. */

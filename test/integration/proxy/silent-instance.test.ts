@@ -26,7 +26,6 @@ test.each(["http1", "tcp"] as const)(
     const proxy = await startProxy(endpoints, {
       settings: { connectTimeoutMs: 1_000, requestTimeoutMs: 3_600_000 },
     });
-    onTestFinished(proxy.stop);
     const { port } = protocol === "tcp" ? await openTestTcpListener(proxy) : proxy;
     const open = () => {
       const socket = connect(port, "127.0.0.1").on("error", () => undefined);

@@ -1,12 +1,11 @@
 import { once } from "node:events";
 import type { Socket } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { waitUntilProxyIdle } from "../../support/proxy/nothing-left.ts";
 import {
   closedPort,
-  endpointAtPort,
-  startProxy,
+  proxyToPorts,
   type TestProxy,
   type TestProxyOptions,
 } from "../../support/proxy/proxy.ts";
@@ -248,11 +247,8 @@ async function proxyTo(
   ports: readonly number[],
   options: TestProxyOptions = {},
 ): Promise<TestProxy> {
-  const endpoints = ports.map((port, i) => endpointAtPort(`orders-${i}`, port, undefined, "tcp"));
   const settings = { policy: "least_request", ...options.settings } as const;
-  const proxy = await startProxy(endpoints, { ...options, settings });
-  onTestFinished(proxy.stop);
-  return proxy;
+  return proxyToPorts(ports, { ...options, settings }, "tcp");
 }
 
 function raise(error: unknown): never {

@@ -2,14 +2,14 @@ import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { encodeProxyHeader } from "../../../src/proxy/tcp/proxy-protocol.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { waitUntilProxyIdle } from "../../support/proxy/nothing-left.ts";
-import { endpointAtPort, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
+import { proxyToPorts, type TestProxy } from "../../support/proxy/proxy.ts";
 import {
   echoSocket,
   readUntilEnd,
@@ -96,10 +96,7 @@ test.skipIf(findNginx() === undefined)(
 );
 
 async function proxyTo(ports: readonly number[]): Promise<TestProxy> {
-  const endpoints = ports.map((port, i) => endpointAtPort(`orders-${i}`, port, undefined, "tcp"));
-  const proxy = await startProxy(endpoints, { settings: { policy: "source_hash" } });
-  onTestFinished(proxy.stop);
-  return proxy;
+  return proxyToPorts(ports, { settings: { policy: "source_hash" } }, "tcp");
 }
 
 /** Starts an nginx that requires a PROXY header and responds with the header's addresses. Returns its port. */

@@ -24,7 +24,6 @@ async function withSessions(
     }),
   );
   const proxy = await startProxy(endpoints, { settings: { policy: "round_robin", session } });
-  onTestFinished(() => proxy.stop());
   return { proxy, endpoints };
 }
 
@@ -90,7 +89,6 @@ test("a session cookie keeps selecting the same instance at another agent", asyn
   const other = await startProxy(endpoints, {
     settings: { policy: "round_robin", session: "cookie:cart" },
   });
-  onTestFinished(() => other.stop());
   expect(await answersTo(other, { cookie })).toEqual([first.id]);
   proxy.service.update(endpoints.map(restarted));
   expect(await answersTo(proxy, { cookie })).toEqual([first.id]);

@@ -79,6 +79,7 @@ const SETTINGS: ServiceSettings = {
   maxConnectionsPerEndpoint: 64,
 };
 
+/** The fixture stops the proxy, unless the test does so earlier. */
 export async function startProxy(
   endpoints: readonly Endpoint[],
   options: TestProxyOptions = {},
@@ -115,6 +116,12 @@ export async function startProxy(
   const address = await listener.listen(options.listen ?? (await freeAddress()), {
     takeOver: options.takeOver ?? false,
   });
+  const stop = async (): Promise<void> => {
+    await listener.stop(0);
+    ejections.stop();
+    pools.destroy();
+  };
+  Fixture.current.defer(stop);
   return {
     address,
     port: Number(address.slice(address.lastIndexOf(":") + 1)),
@@ -126,12 +133,20 @@ export async function startProxy(
     service,
     accessLines,
     retire: (id) => pools.retire(poolKey(service.key, id, `${id}-run`)),
-    stop: async () => {
-      await listener.stop(0);
-      ejections.stop();
-      pools.destroy();
-    },
+    stop,
   };
+}
+
+/** A proxy to one endpoint on each port. */
+export function proxyToPorts(
+  ports: readonly number[],
+  options?: TestProxyOptions,
+  protocol?: Protocol,
+): Promise<TestProxy> {
+  return startProxy(
+    ports.map((port, index) => endpointAtPort(`orders-${index}`, port, undefined, protocol)),
+    options,
+  );
 }
 
 function tableOf(service: UpstreamService): ServiceLookup {
