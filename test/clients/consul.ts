@@ -1,20 +1,17 @@
-import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { goProgram } from "../../bench/go-program.ts";
 import { startControlPlane } from "../e2e/harness/control-plane.ts";
 import { ensurePythonPackages } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
+import { runCommand } from "../support/programs/run-command.ts";
 import type { ClientUnderTest } from "./client.ts";
 import { serviceClientTest, springClientBuilder } from "./service-client.ts";
-
-const run = promisify(execFile);
 
 const SOURCES = fileURLToPath(new URL("consul", import.meta.url));
 
@@ -99,7 +96,14 @@ async function runNode(stage: Stage): Promise<void> {
   const folder = join(FOLDER, "npm");
   await mkdir(folder, { recursive: true, mode: 0o700 });
   if (!existsSync(join(folder, "node_modules/consul"))) {
-    await run("npm", ["install", "--prefix", folder, "--no-audit", "--no-fund", "consul@2.0.1"]);
+    await runCommand("npm", [
+      "install",
+      "--prefix",
+      folder,
+      "--no-audit",
+      "--no-fund",
+      "consul@2.0.1",
+    ]);
   }
   const port = await startConsul(stage);
   await finish(stage, "node", [
@@ -113,7 +117,7 @@ async function runNode(stage: Stage): Promise<void> {
 async function runGo(stage: Stage): Promise<void> {
   const program = join(FOLDER, "go-client");
   await mkdir(FOLDER, { recursive: true, mode: 0o700 });
-  await run("go", ["build", "-o", program, "."], { cwd: SOURCES });
+  await runCommand("go", ["build", "-o", program, "."], { cwd: SOURCES });
   await finish(stage, "go", [program, `127.0.0.1:${await startConsul(stage)}`]);
 }
 

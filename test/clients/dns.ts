@@ -1,16 +1,13 @@
-import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
+import { runCommand } from "../support/programs/run-command.ts";
 import type { ClientUnderTest } from "./client.ts";
 import { expectClientSeesChanges, ORDERS_PORT, startServerWithApi } from "./orders.ts";
 import { startPrometheus } from "./prometheus.ts";
-
-const run = promisify(execFile);
 
 const NODE = `
 const { resolveSrv, resolve4 } = require("node:dns/promises");
@@ -38,7 +35,7 @@ function lookupCommandTest(...command: readonly string[]): ClientUnderTest["run"
     const { api, within } = await startSystemResolver(stage);
     await expectClientSeesChanges(stage, api, async () => {
       const [program = "", ...args] = [...within, ...command];
-      const { stdout } = await run(program, args);
+      const stdout = await runCommand(program, args);
       const addresses = new Set(stdout.match(/\b127\.0\.0\.\d+(:\d+)?/g));
       return Array.from(addresses, (one) => (one.includes(":") ? one : `${one}:${ORDERS_PORT}`));
     });
@@ -48,7 +45,7 @@ function lookupCommandTest(...command: readonly string[]): ClientUnderTest["run"
 async function goClient(stage: Stage): Promise<void> {
   const program = join(tmpdir(), `weir-dns-client-${userInfo().uid}`);
   const source = fileURLToPath(new URL("dns/main.go", import.meta.url));
-  await run("go", ["build", "-o", program, source]);
+  await runCommand("go", ["build", "-o", program, source]);
   await lookupCommandTest(program)(stage);
 }
 

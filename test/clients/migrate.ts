@@ -1,5 +1,3 @@
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import { connectApi } from "../../src/client/grpc/api-client.ts";
 import { installCondaProgram } from "../e2e/harness/conda-program.ts";
 import { startControlPlane } from "../e2e/harness/control-plane.ts";
@@ -7,11 +5,10 @@ import { startEureka } from "../e2e/harness/eureka-server.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
+import { runCommand } from "../support/programs/run-command.ts";
 import type { ClientUnderTest } from "./client.ts";
 import { installPythonClient } from "./eureka.ts";
 import { type ClientRegistry, serviceClientTest } from "./service-client.ts";
-
-const run = promisify(execFile);
 
 /** Tests of `weir migrate` between a mesh and real Consul and Eureka servers. */
 export const MIGRATION_TESTS: readonly ClientUnderTest[] = [
@@ -95,7 +92,7 @@ async function startEurekaMigration(stage: Stage): Promise<ClientRegistry> {
 
 /** Returns the `consul` executable. @throws Error with installation instructions */
 async function consulProgram(): Promise<string> {
-  const isInstalled = await run("consul", ["version"]).then(
+  const isInstalled = await runCommand("consul", ["version"]).then(
     () => true,
     () => false,
   );

@@ -1,4 +1,3 @@
-import { execFile } from "node:child_process";
 import { generateKeyPairSync, randomUUID } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import type { Program, Stage } from "../../e2e/harness/stage.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
+import { runCommand } from "../../support/programs/run-command.ts";
 import { type KubernetesApiAccess, TestKubernetesApi } from "./api.ts";
 import { builtInImages, type FakeImage } from "./images.ts";
 import {
@@ -248,14 +248,7 @@ export class KubernetesCluster {
   }
 
   #run([program = "", ...args]: readonly string[], input = ""): Promise<string> {
-    return new Promise((resolve, reject) => {
-      const options = { env: this.env, maxBuffer: Number.POSITIVE_INFINITY };
-      const child = execFile(program, args, options, (error, stdout) => {
-        if (error === null) resolve(stdout);
-        else reject(new Error(`${error.message}${stdout}`));
-      });
-      child.stdin?.on("error", () => undefined).end(input);
-    });
+    return runCommand(program, args, { env: this.env, input });
   }
 }
 

@@ -1,8 +1,7 @@
-import { execFile } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
-import { promisify } from "node:util";
+import { runCommand } from "../../support/programs/run-command.ts";
 
 const VERSION = "1.34";
 
@@ -34,7 +33,7 @@ export async function fetchContainerRuntime(): Promise<void> {
   mkdirSync(CONTAINER_RUNTIME_DIR, { recursive: true });
   const script = `apt-get download busybox-static containerd containernetworking-plugins runc
     for one in *.deb; do dpkg-deb --extract "$one" .; done; rm *.deb; touch complete`;
-  await promisify(execFile)("sh", ["-ec", script], { cwd: CONTAINER_RUNTIME_DIR }).catch(
+  await runCommand("sh", ["-ec", script], { cwd: CONTAINER_RUNTIME_DIR }).catch(
     (cause: unknown) => {
       throw new Error("the real node needs Debian 12, after `apt-get update`", { cause });
     },
@@ -53,7 +52,7 @@ export async function installKubernetes(): Promise<string> {
   if (missing.length === 0) return folder;
   if (given !== undefined) throw new Error(`KUBERNETES_PROGRAMS lacks ${missing.join(", ")}`);
   const create = ["create", "--yes", "--quiet", "--prefix", prefix, "--channel", "conda-forge"];
-  await promisify(execFile)("micromamba", [...create, ...PACKAGES]).catch((cause: unknown) => {
+  await runCommand("micromamba", [...create, ...PACKAGES]).catch((cause: unknown) => {
     throw new Error("install micromamba, which gets Kubernetes from conda-forge", { cause });
   });
   return folder;

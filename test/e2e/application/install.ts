@@ -1,17 +1,14 @@
-import { execFile } from "node:child_process";
 import { mkdir } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
+import { runCommand } from "../../support/programs/run-command.ts";
 import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import { findPostgres } from "../../support/third-party/postgres.ts";
 import { installCondaProgram } from "../harness/conda-program.ts";
 import { buildGo } from "../harness/grpc-programs.ts";
 import { buildJavaProgram } from "../harness/java-program.ts";
 import { ensurePythonPackages } from "../harness/python-packages.ts";
-
-const run = promisify(execFile);
 
 const SOURCES = fileURLToPath(new URL("programs", import.meta.url));
 const GO_MODULE = fileURLToPath(new URL("../grpc/programs", import.meta.url));
@@ -37,12 +34,14 @@ export async function installApplication(folder: string): Promise<string[]> {
   if (postgres === undefined)
     throw new Error("PostgreSQL is not installed; try: apt-get install postgresql");
   const python = join(BUILDS, "python");
-  const found = await run("sh", ["-c", "command -v python3"], { env: { PATH: SYSTEM_PATH } });
+  const found = await runCommand("sh", ["-c", "command -v python3"], {
+    env: { PATH: SYSTEM_PATH },
+  });
   const [go, [, , classPath = ""], redis] = await Promise.all([
     buildGo(GO_MODULE, "caller", join(SOURCES, "caller.go")),
     buildJavaProgram(SOURCES, BUILDS, "Caller"),
     installCondaProgram("redis-server", "7.2.11"),
-    ensurePythonPackages(python, PYTHON_PACKAGES, "import grpc, requests", found.stdout.trim()),
+    ensurePythonPackages(python, PYTHON_PACKAGES, "import grpc, requests", found.trim()),
   ]);
   await mkdir(join(folder, "bin"));
   await mkdir(join(folder, "node_modules"));
@@ -55,8 +54,8 @@ export async function installApplication(folder: string): Promise<string[]> {
     python,
   };
   for (const [name, source] of Object.entries(copies))
-    await run("cp", ["-rL", source, join(folder, name)]);
-  await run("chmod", ["-R", "a+rX", folder]);
+    await runCommand("cp", ["-rL", source, join(folder, name)]);
+  await runCommand("chmod", ["-R", "a+rX", folder]);
   return [
     `PATH=${folder}/bin:${postgres}:${dirname(redis)}:${SYSTEM_PATH}`,
     `PYTHONPATH=${folder}/python`,

@@ -78,8 +78,7 @@ async function joinFive(stage: Stage, registrar: Registrar, name: string): Promi
 async function apply(stage: Stage, server: string): Promise<void> {
   const file = join(stage.directory, "policy.yaml");
   await writeFile(file, JSON.stringify(POLICY));
-  const { exit, stderr } = await stage.command(["policy", "apply", "-f", file, "--server", server]);
-  if (exit !== 0) throw new Error(`weir policy apply ended with ${exit}: ${stderr}`);
+  await stage.commandOutput(["policy", "apply", "-f", file, "--server", server]);
 }
 
 function summarise(

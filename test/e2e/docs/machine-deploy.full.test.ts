@@ -1,7 +1,5 @@
-import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
@@ -10,6 +8,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
 import { LoadLoop } from "../../support/load/load-loop.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
+import { runCommand } from "../../support/programs/run-command.ts";
 import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
@@ -43,7 +42,7 @@ test("the manual's deploy procedure replaces a service's version without a faile
     `weir() { "${process.execPath}" "${WEIR_BUNDLE_PATH}" "$@" --server ${cluster.address} --identity state/identity; }`,
     recipe.get("switch"),
   ];
-  const { stdout } = await promisify(execFile)("sh", ["-ec", commands.join("\n")], { cwd });
+  const stdout = await runCommand("sh", ["-ec", commands.join("\n")], { cwd });
   expect(stdout).toContain("SAFE");
   v1.server.close();
   v1.server.closeAllConnections();

@@ -24,11 +24,7 @@ export async function startEdgeMesh(stage: Stage) {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   stage.onClose(() => nats.stop());
   const addresses = [await anyAddress(), await anyAddress()] as const;
-  const run = async (...args: string[]): Promise<string> => {
-    const { exit, stdout, stderr } = await stage.command([...args, "--identity", "operator"]);
-    if (exit !== 0) throw new Error(`weir ${args.join(" ")} ended with ${exit}: ${stderr}`);
-    return stdout.trim();
-  };
+  const run = (...args: string[]) => stage.commandOutput([...args, "--identity", "operator"]);
   const weir = (...args: string[]) => run(...args, "--server", addresses.join(","));
   const replica = async (id: string, address: string, args: string[]) =>
     startReplica(stage, {

@@ -12,13 +12,5 @@ export async function applyPolicy(
 ): Promise<void> {
   const file = join(stage.directory, `${service}-policy.json`);
   await writeFile(file, JSON.stringify({ service, balancing }));
-  const { exit, stderr } = await stage.command([
-    "policy",
-    "apply",
-    "-f",
-    file,
-    "--server",
-    plane.address,
-  ]);
-  if (exit !== 0) throw new Error(`weir policy apply ended with ${exit}: ${stderr}`);
+  await stage.commandOutput(["policy", "apply", "-f", file, "--server", plane.address]);
 }

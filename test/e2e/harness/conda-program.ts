@@ -1,8 +1,7 @@
-import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
-import { promisify } from "node:util";
+import { runCommand } from "../../support/programs/run-command.ts";
 
 /**
  * Installs a program from conda-forge, and caches it for later runs.
@@ -18,10 +17,8 @@ export async function installCondaProgram(
   const program = join(folder, "bin", command);
   if (existsSync(program)) return program;
   const create = ["create", "--yes", "--quiet", "--prefix", folder, "--channel", "conda-forge"];
-  await promisify(execFile)("micromamba", [...create, `${name}=${version}`]).catch(
-    (cause: unknown) => {
-      throw new Error(`install micromamba, which gets ${name} from conda-forge`, { cause });
-    },
-  );
+  await runCommand("micromamba", [...create, `${name}=${version}`]).catch((cause: unknown) => {
+    throw new Error(`install micromamba, which gets ${name} from conda-forge`, { cause });
+  });
   return program;
 }

@@ -1,13 +1,10 @@
-import { execFile } from "node:child_process";
 import { mkdir } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
+import { runCommand } from "../../support/programs/run-command.ts";
 import { buildJavaProgram } from "./java-program.ts";
 import { ensurePythonPackages } from "./python-packages.ts";
-
-const run = promisify(execFile);
 
 const SOURCES = fileURLToPath(new URL("../grpc/programs", import.meta.url));
 
@@ -76,7 +73,7 @@ export async function buildGo(
   const program = join(FOLDER, name);
   // A higher GOGC spares the compiler most of its garbage collections.
   const env = { GOGC: "400", ...process.env };
-  await run("go", ["build", ...flags, "-o", program, main], { cwd: sources, env });
+  await runCommand("go", ["build", ...flags, "-o", program, main], { cwd: sources, env });
   return program;
 }
 

@@ -1,10 +1,7 @@
-import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { promisify } from "node:util";
-
-const run = promisify(execFile);
+import { runCommand } from "../../support/programs/run-command.ts";
 
 /**
  * Installs Python packages into `folder`, unless a working installation exists.
@@ -23,7 +20,7 @@ export async function ensurePythonPackages(
   const python = ["env", `PYTHONPATH=${folder}`, interpreter ?? "python3"];
   // Cached packages may be broken after a Python upgrade.
   if (existsSync(folder))
-    await run("env", [...python.slice(1), "-c", check]).catch(() => remove(folder));
+    await runCommand("env", [...python.slice(1), "-c", check]).catch(() => remove(folder));
   if (!existsSync(folder)) await install(folder, packages, interpreter);
   return python;
 }
@@ -38,7 +35,7 @@ async function install(
   const unfinished = await mkdtemp(join(dirname(folder), "unfinished-"));
   const other = interpreter === undefined ? [] : ["--python", interpreter];
   const pip = ["-m", "pip", ...other, "install", "--quiet", "--only-binary", ":all:", "--no-deps"];
-  await run("python3", [...pip, "--target", unfinished, ...packages]);
+  await runCommand("python3", [...pip, "--target", unfinished, ...packages]);
   try {
     await rename(unfinished, folder);
   } catch (error) {

@@ -103,7 +103,5 @@ async function print(
   args: readonly string[],
 ): Promise<void> {
   const server = plane === undefined ? [] : ["--server", plane.address];
-  const { exit, stdout, stderr } = await stage.command([...args, ...server]);
-  if (exit !== 0) throw new Error(`weir ${args.join(" ")} ended with ${exit}: ${stderr}`);
-  await writeFile(path, stdout);
+  await writeFile(path, `${await stage.commandOutput([...args, ...server])}\n`);
 }

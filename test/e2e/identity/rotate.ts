@@ -162,12 +162,7 @@ class Mesh {
 
   async initialise(lifeSeconds: number): Promise<void> {
     const init = ["init", "--state-dir", "replica-1", "--permissive"];
-    const { exit, stderr } = await this.#stage.command([
-      ...init,
-      "--certificate-ttl",
-      `${lifeSeconds}s`,
-    ]);
-    if (exit !== 0) throw new Error(stderr);
+    await this.#stage.commandOutput([...init, "--certificate-ttl", `${lifeSeconds}s`]);
     for (const [index, replica] of this.#cluster.replicas.entries()) {
       const token =
         index === 0 ? [] : ["--join", await this.weir("token", "create", "--role", "replica")];

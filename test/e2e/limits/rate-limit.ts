@@ -40,10 +40,8 @@ export function runRateLimitScenario(
     for (const args of [
       ["register", "orders", address, "--once", "--lease", "300s"],
       ["apply", "-f", path, "--wait"],
-    ]) {
-      const { exit, stderr } = await stage.command([...args, ...server]);
-      if (exit !== 0) throw new Error(`weir ${args[0]} ended with ${exit}: ${stderr}`);
-    }
+    ])
+      await stage.commandOutput([...args, ...server]);
     const config = { subscribe: ["orders"] };
     const agents = await Promise.all(
       cluster.addresses.map((controlPlane, i) =>

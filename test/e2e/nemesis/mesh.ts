@@ -166,13 +166,12 @@ export class NemesisMesh {
   }
 
   async #found(hasOwnNats: boolean): Promise<void> {
-    const { exit, stderr } = await this.stage.command([
+    await this.stage.commandOutput([
       "init",
       "--state-dir",
       this.replica(0).stateDir,
       ...(hasOwnNats ? ["--cluster", "--advertise", this.replica(0).address("grpc")] : []),
     ]);
-    if (exit !== 0) throw new Error(stderr);
     this.#tls = new Agent({
       ...KEEP_ALIVE_OPTIONS,
       ca: await readFile(join(this.stage.directory, ".weir/identity/ca.pem")),

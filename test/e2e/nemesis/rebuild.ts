@@ -18,11 +18,10 @@ export async function rebuildCluster(mesh: NemesisMesh, survivor: ZoneReplica): 
   const startMs = recorder.nowMs();
   await Promise.all(lost.map(({ process }) => process.end("SIGKILL")));
   await survivor.process.end("SIGTERM");
-  const { exit, stderr } = await stage.command([
+  await stage.commandOutput([
     ...["init", "--cluster", "--alone", "--state-dir", survivor.stateDir],
     ...["--advertise", survivor.address("grpc")],
   ]);
-  if (exit !== 0) throw new Error(`weir init --alone: ${stderr}`);
   await survivor.process.start();
   await mesh.renewReplicaToken([survivor.address("grpc")]);
   await Promise.all(

@@ -1,11 +1,9 @@
-/** The clients of the run. Each keeps its connections and its default retry behaviour. */
-import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
-import { promisify } from "node:util";
 import { chromium, type Page } from "playwright-core";
+import { runCommand } from "../../support/programs/run-command.ts";
 import { findChromium } from "../../support/third-party/chromium.ts";
 import { ensurePythonPackages } from "../harness/python-packages.ts";
 import type { Stage } from "../harness/stage.ts";
@@ -44,7 +42,7 @@ export async function payWithFetch(
 export async function startClients(stage: Stage): Promise<Record<string, Client>> {
   const python = await ensurePythonPackages(PACKAGES, [URLLIB3], "import urllib3");
   const go = join(stage.directory, "go-client");
-  await promisify(execFile)("go", ["build", "-o", go, join(PROGRAMS, "client.go")]);
+  await runCommand("go", ["build", "-o", go, join(PROGRAMS, "client.go")]);
   return {
     curl: (job) => payWithCurl(stage, job),
     chromium: await startChromium(stage),

@@ -1,8 +1,8 @@
-import { execFile, execFileSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { runCommand } from "../../support/programs/run-command.ts";
 import { type SimulatedMachine, SimulatedNetwork } from "../cluster/network.ts";
 import type { SpawnedProgram, Stage } from "../harness/stage.ts";
 
@@ -51,7 +51,7 @@ export class PackagedMachine {
   /** Runs a command. @returns its stdout. Rejects if the command fails. */
   async run(...command: string[]): Promise<string> {
     const [program = "", ...args] = [...this.#prefix, ...command];
-    return (await promisify(execFile)(program, args)).stdout.trim();
+    return (await runCommand(program, args)).trim();
   }
 
   /** Simulates a power loss, without notifying peers. @returns a function that restores the network */

@@ -1,13 +1,10 @@
-import { execFile } from "node:child_process";
 import { cp, mkdir, rm } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { runProgramIn } from "../../support/programs/npm.ts";
+import { runCommand } from "../../support/programs/run-command.ts";
 import { ensurePythonPackages } from "../harness/python-packages.ts";
-
-const run = promisify(execFile);
 
 const SOURCES = fileURLToPath(new URL("leave", import.meta.url));
 
@@ -102,6 +99,6 @@ async function nodePrograms(): Promise<readonly WebProgram[]> {
 
 async function goProgram(): Promise<WebProgram> {
   const program = join(FOLDER, "go-server");
-  await run("go", ["build", "-o", program, "."], { cwd: SOURCES });
+  await runCommand("go", ["build", "-o", program, "."], { cwd: SOURCES });
   return { kind: "go", command: () => [program] };
 }

@@ -1,5 +1,3 @@
-/** Builds the Debian image and the two packages of the run. */
-import { execFile } from "node:child_process";
 import {
   cpSync,
   existsSync,
@@ -12,17 +10,15 @@ import {
 } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { sha256 } from "../../../scripts/release-archive.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { serveLocally } from "../../support/harness/local-server.ts";
+import { runCommand } from "../../support/programs/run-command.ts";
 import type { Stage } from "../harness/stage.ts";
 import { checkOutCommit, LATEST_RELEASE } from "../upgrade/upgrade-release.ts";
 
 const CACHE = repositoryFile("node_modules/.cache/weir-systemd");
 const INCLUDED = "systemd,systemd-sysv,dbus,sudo,curl,iproute2,procps,busybox,libatomic1,nftables";
-
-const run = promisify(execFile);
 
 /** The directories that a container is made from. */
 export interface ContainerArtifacts {
@@ -34,7 +30,7 @@ export interface ContainerArtifacts {
 /** Builds whatever is not cached. */
 export async function buildArtifacts(stage: Stage): Promise<ContainerArtifacts> {
   const image = await cached(stage, "bookworm-nftables", (target) =>
-    run("debootstrap", ["--variant=minbase", `--include=${INCLUDED}`, "bookworm", target]),
+    runCommand("debootstrap", ["--variant=minbase", `--include=${INCLUDED}`, "bookworm", target]),
   );
   const oldPackages = await cached(stage, LATEST_RELEASE, (target) => {
     const checkout = mkdtempSync(join(stage.directory, "checkout-"));
@@ -77,7 +73,7 @@ export async function buildPackages(
   const [cwd, name] = [mkdtempSync(join(scratch, "node-")), `node-${node}-linux-x64`];
   cpSync(process.execPath, join(cwd, name, "bin/node"));
   writeFileSync(join(cwd, name, "LICENSE"), "This package is for tests only.\n");
-  await run("tar", ["-I", "gzip -1", "-cf", "archive", name], { cwd });
+  await runCommand("tar", ["-I", "gzip -1", "-cf", "archive", name], { cwd });
   const archive = readFileSync(join(cwd, "archive"));
   rmSync(cwd, { recursive: true });
   const mirror = createServer(({ url }, response) =>
@@ -85,5 +81,5 @@ export async function buildPackages(
   );
   const url = `http://${(await serveLocally(mirror)).address}`;
   const args = ["scripts/package.mjs", "--arch=x64", `--node-mirror=${url}`, ...flags];
-  await run(process.execPath, args, { cwd: checkout }).finally(() => mirror.close());
+  await runCommand(process.execPath, args, { cwd: checkout }).finally(() => mirror.close());
 }

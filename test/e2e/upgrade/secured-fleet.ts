@@ -1,15 +1,13 @@
-/** A strict cluster of an earlier release, and its operator. */
-import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { openControlPlaneAccess } from "../../../src/client/open-control-plane-access.ts";
 import { loadIdentity } from "../../../src/identity/member/open-identity.ts";
 import { DEFAULT_IDENTITY_DIR } from "../../../src/shared/core/trust.ts";
 import { systemClock as clock } from "../../../src/shared/timing/system-clock.ts";
 import { serveLocally } from "../../support/harness/local-server.ts";
+import { runCommand } from "../../support/programs/run-command.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { LOADED_SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
@@ -112,7 +110,7 @@ export class SecuredFleet {
   async #run(args: readonly string[]): Promise<string> {
     const command = [this.release.main, ...args];
     const options = { cwd: this.stage.directory };
-    return (await promisify(execFile)(process.execPath, command, options)).stdout.trim();
+    return (await runCommand(process.execPath, command, options)).trim();
   }
 
   async #startReplicas(): Promise<void> {

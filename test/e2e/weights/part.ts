@@ -10,16 +10,6 @@ export interface WeightsPartResult {
 }
 
 /** Runs a command against the cluster. @returns its output */
-export async function runWeirOnCluster(
-  stage: Stage,
-  cluster: Cluster,
-  args: string[],
-): Promise<string> {
-  const { exit, stdout, stderr } = await stage.command([
-    ...args,
-    "--server",
-    cluster.addresses[0] ?? "",
-  ]);
-  if (exit !== 0) throw new Error(`weir ${args.join(" ")} ended with ${exit}: ${stderr}`);
-  return stdout;
+export function runWeirOnCluster(stage: Stage, cluster: Cluster, args: string[]): Promise<string> {
+  return stage.commandOutput([...args, "--server", cluster.addresses[0] ?? ""]);
 }

@@ -1,11 +1,10 @@
-import { execFile } from "node:child_process";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
+import { runCommand } from "../../support/programs/run-command.ts";
 
 const PROGRAM = join(import.meta.dirname, "failing-starts-program.ts");
 
@@ -72,11 +71,12 @@ test.each(Object.keys(ROLES))(
       admin: await address(),
       ...(await ROLES[role]?.(address, folder)),
     };
-    const { stdout } = await promisify(execFile)(
-      process.execPath,
-      [PROGRAM, verb, JSON.stringify(settings), JSON.stringify(ports)],
-      { maxBuffer: 2 ** 24 },
-    );
+    const stdout = await runCommand(process.execPath, [
+      PROGRAM,
+      verb,
+      JSON.stringify(settings),
+      JSON.stringify(ports),
+    ]);
     const { interrupted, refused, left } = JSON.parse(stdout);
     expect(left).toEqual([]);
     expect(interrupted).toBeGreaterThan(5);

@@ -1,7 +1,5 @@
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
-import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { PUBLIC_REQUEST_HEADER } from "../../../src/proxy/core/public-request.ts";
@@ -16,6 +14,7 @@ import {
   TCP_DEFAULTS_YAML,
 } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
+import { runCommand } from "../../support/programs/run-command.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import {
   echoSocket,
@@ -269,6 +268,6 @@ test.runIf(IS_LINUX)(
     );
     // Bind with Perl: Node always sets SO_REUSEADDR, whereas the kernel's automatic port selection does not.
     const script = `use Socket; socket(S, PF_INET, SOCK_STREAM, 0); print bind(S, sockaddr_in(${port}, INADDR_LOOPBACK)) ? "free" : "bound"`;
-    expect((await promisify(execFile)("perl", ["-e", script])).stdout).toBe("bound");
+    expect(await runCommand("perl", ["-e", script])).toBe("bound");
   },
 );

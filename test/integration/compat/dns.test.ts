@@ -1,8 +1,7 @@
-import { execFile, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { Resolver } from "node:dns/promises";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freeAddress, freePort } from "../../support/harness/free-port.ts";
@@ -10,6 +9,7 @@ import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
+import { runCommand } from "../../support/programs/run-command.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
 /** Tests DNS with unmodified third-party clients. */
@@ -19,8 +19,6 @@ const hasDig = spawnSync("dig", ["-v"]).status === 0;
 const HAPROXY = ["/usr/sbin/haproxy", "/usr/local/sbin/haproxy", "/opt/homebrew/bin/haproxy"].find(
   (path) => existsSync(path),
 );
-
-const run = promisify(execFile);
 
 /** Starts a control plane that serves DNS, with a local instance of `orders` on each of `ports`. */
 async function aMeshWith(ports: readonly number[], settings: object = {}) {
@@ -77,10 +75,10 @@ test.skipIf(!hasDig)(
     const ports = Array.from({ length: 40 }, (_, i) => 9_000 + i);
     const { dnsAddress } = await aMeshWith(ports);
     const at = ["@127.0.0.1", "-p", dnsAddress.split(":").at(-1) ?? ""];
-    const { stdout } = await run("dig", [...at, "+short", "SRV", "_orders._tcp.service.consul"]);
+    const stdout = await runCommand("dig", [...at, "+short", "SRV", "_orders._tcp.service.consul"]);
     const lines = stdout.split("\n").filter((line) => line.startsWith("0 25600 "));
     expect(lines.map((line) => Number(line.split(" ")[2])).sort()).toEqual(ports);
-    const { stdout: whole } = await run("dig", [...at, "SOA", "weir"]);
+    const whole = await runCommand("dig", [...at, "SOA", "weir"]);
     expect(whole).toContain("status: NOERROR");
     expect(whole).not.toContain("malformed");
   },

@@ -1,11 +1,10 @@
-import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:https";
-import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { certified, portOf } from "../../support/identity/outside-server.ts";
+import { runCommand } from "../../support/programs/run-command.ts";
 
 /** Runs in its own process, because Node reads the operating system's trust store only once. */
 const DIAL = `
@@ -30,11 +29,7 @@ test.runIf(IS_LINUX)(
       OTHER_CA: certified().ca,
     };
     writeFileSync(env.SSL_CERT_FILE, ca);
-    const { stdout } = await promisify(execFile)(
-      process.execPath,
-      ["--input-type=module", "-e", DIAL],
-      { env },
-    );
+    const stdout = await runCommand(process.execPath, ["--input-type=module", "-e", DIAL], { env });
     expect(stdout).toBe("trusted\nrejected\n");
   },
 );

@@ -1,10 +1,9 @@
-import { execFile } from "node:child_process";
 import { cp, mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { runCommand } from "../../support/programs/run-command.ts";
 
 /** A rule that never matches would go unnoticed, so each case adds one violating file to a small sample tree. */
 const root = fileURLToPath(new URL("../../..", import.meta.url));
@@ -50,7 +49,7 @@ async function plant(files: Record<string, string>): Promise<void> {
 async function brokenRules(): Promise<string[]> {
   const config = join(root, ".dependency-cruiser.mjs");
   const args = [cruiser, "--config", config, "--output-type", "json", "src"];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: directory });
+  const stdout = await runCommand(process.execPath, args, { cwd: directory });
   const { summary } = JSON.parse(stdout) as {
     summary: { totalCruised: number; violations: { rule: { name: string } }[] };
   };

@@ -1,6 +1,5 @@
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import { expect, test } from "vitest";
+import { runCommand } from "../../support/programs/run-command.ts";
 
 const SOURCE = new URL("../../../src/shared/", import.meta.url);
 
@@ -34,7 +33,7 @@ const PROGRAM = `
 `;
 
 test("a proxy enlarges V8's young generation only when it is busy, and beyond its usual limit only with a backlog of HTTP/2 requests", async () => {
-  const { stdout } = await promisify(execFile)(process.execPath, [
+  const stdout = await runCommand(process.execPath, [
     "--input-type=module",
     "--semi-space-growth-factor=1",
     "-e",

@@ -1,14 +1,13 @@
-import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { runCommand } from "../../support/programs/run-command.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import {
   endpointAtPort,
@@ -207,8 +206,7 @@ test("the error response to a HEAD request has no body", async () => {
   expect(await client.ask(asked)).toMatchObject({ status: 503, body: "" });
 });
 
-const run = promisify(execFile);
-const hasCurl = await run("curl", ["--version"]).then(
+const hasCurl = await runCommand("curl", ["--version"]).then(
   ({ stdout }) => stdout.includes("HTTP2"),
   () => false,
 );
@@ -218,7 +216,7 @@ test.skipIf(!hasCurl)("curl can send GET, file upload and HEAD requests over HTT
   const curl = async (...args: readonly string[]): Promise<string> => {
     const way = ["--connect-to", `orders.weir:80:${proxy.address}`, "http://orders.weir/a"];
     const plain = ["--silent", "--show-error", "--http2-prior-knowledge", "--noproxy", "*"];
-    const { stdout } = await run("curl", [...plain, ...args, ...way]);
+    const stdout = await runCommand("curl", [...plain, ...args, ...way]);
     return stdout;
   };
   expect(JSON.parse(await curl())).toMatchObject({ method: "GET", url: "/a" });

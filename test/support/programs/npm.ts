@@ -1,8 +1,5 @@
-import { execFile } from "node:child_process";
 import { dirname } from "node:path";
-import { promisify } from "node:util";
-
-const run = promisify(execFile);
+import { runCommand } from "./run-command.ts";
 
 /** Variables that npm sets for its scripts, and that would confuse an npm started by a test. */
 const OF_THE_OUTER_NPM =
@@ -21,17 +18,11 @@ export function terminalEnvironment(more: Record<string, string> = {}): Record<s
 }
 
 /** Runs a program to completion. @returns standard output. @throws Error with standard output and error */
-export async function runProgramIn(
+export function runProgramIn(
   cwd: string,
   command: string,
   args: readonly string[],
   env = terminalEnvironment(),
 ): Promise<string> {
-  try {
-    const { stdout } = await run(command, args, { cwd, env, encoding: "utf8" });
-    return stdout;
-  } catch (error) {
-    const { stdout, stderr } = error as { readonly stdout: string; readonly stderr: string };
-    throw new Error(`${command} ${args.join(" ")} failed\n${stdout}${stderr}`, { cause: error });
-  }
+  return runCommand(command, args, { cwd, env });
 }

@@ -1,9 +1,8 @@
-import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { buildGo } from "../../../e2e/harness/grpc-programs.ts";
 import type { Stage } from "../../../e2e/harness/stage.ts";
+import { runCommand } from "../../../support/programs/run-command.ts";
 import { KubernetesCluster } from "../cluster.ts";
 import { programImage } from "../images.ts";
 
@@ -23,7 +22,7 @@ export interface GatewayApiFiles {
 /** Runs Go in the module of the suite. @returns stdout */
 export async function runGo(...args: string[]): Promise<string> {
   try {
-    return (await promisify(execFile)("go", args, { cwd: MODULE })).stdout.trim();
+    return (await runCommand("go", args, { cwd: MODULE })).trim();
   } catch (cause) {
     const need = "the Gateway API's suite needs Go 1.27 or newer, and access to Go's module proxy";
     throw new Error(`${need}\n${cause}`, { cause });

@@ -109,7 +109,7 @@ export class HelmInstallation {
 
   /** Runs a `weir` command as the operator. @returns stdout */
   async weir(...args: string[]): Promise<string> {
-    return this.#command([...args, "--server", this.address]);
+    return this.#stage.commandOutput([...args, "--server", this.address]);
   }
 
   async apply(resource: object): Promise<void> {
@@ -124,7 +124,7 @@ export class HelmInstallation {
     writeFileSync(file, JSON.stringify(manifest));
     const pin = await this.#get("configmap/weir-ca", ".data.pin");
     await this.#cluster.apply(
-      await this.#command(["inject", "-f", file, "--image", IMAGE, "--pin", pin]),
+      await this.#stage.commandOutput(["inject", "-f", file, "--image", IMAGE, "--pin", pin]),
     );
   }
 
@@ -178,12 +178,6 @@ export class HelmInstallation {
       },
       { timeoutMs: STEP_TIMEOUT_MS },
     );
-  }
-
-  async #command(args: readonly string[]): Promise<string> {
-    const { exit, stdout, stderr } = await this.#stage.command(args);
-    if (exit !== 0) throw new Error(`weir ${args[0]}: ${stderr}`);
-    return stdout.trim();
   }
 
   #helm(verb: string, ...args: string[]): Promise<string> {

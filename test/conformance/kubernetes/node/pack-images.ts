@@ -1,7 +1,6 @@
-import { execFile } from "node:child_process";
 import { linkSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
+import { runCommand } from "../../../support/programs/run-command.ts";
 import { WEIR_BUNDLE_PATH } from "../../../support/programs/weir-process.ts";
 import { natsServerPath } from "../images.ts";
 import { CONTAINER_RUNTIME_DIR } from "../programs.ts";
@@ -16,7 +15,7 @@ export async function packImages(
   earlierPackage = "",
 ): Promise<void> {
   if (first === undefined) return;
-  await promisify(execFile)("bash", [
+  await runCommand("bash", [
     join(import.meta.dirname, "images.sh"),
     first.folder,
     CONTAINER_RUNTIME_DIR,

@@ -1,9 +1,7 @@
-/** Tries every way into one restricted service of a strict mesh. The application records who arrived. */
-import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { waitUntil } from "../../../support/harness/wait-until.ts";
+import { runCommand } from "../../../support/programs/run-command.ts";
 import type { GroupNode, NodeGroup } from "../node/node-group.ts";
 import { type Site, STEP_TIMEOUT_MS } from "./site.ts";
 import type { Arrival } from "./vault.ts";
@@ -235,5 +233,5 @@ class Vault {
 /** Runs a command in a node's network. @returns stdout */
 async function runOn({ network }: GroupNode, command: readonly string[]): Promise<string> {
   const [program = "", ...args] = [...network.within, ...command];
-  return (await promisify(execFile)(program, args)).stdout;
+  return await runCommand(program, args);
 }

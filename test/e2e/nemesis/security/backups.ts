@@ -52,8 +52,7 @@ export class Backups {
   async restore({ folder, replica, key }: Backup): Promise<void> {
     const { stateDir, name } = replica;
     const restore = ["restore", folder, "--state-dir", stateDir, "--replica-id", name];
-    const { exit, stderr } = await this.#mesh.stage.command(restore);
-    if (exit !== 0) throw new Error(`weir restore: ${stderr}`);
+    await this.#mesh.stage.commandOutput(restore);
     await writeFile(join(stateDir, KEY_FILE), key, { mode: 0o600 });
   }
 }

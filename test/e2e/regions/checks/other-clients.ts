@@ -1,5 +1,3 @@
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import { Client } from "@grpc/grpc-js";
 import { Node } from "../../../../src/gen/envoy/config/core/v3/base.ts";
 import { AggregatedDiscoveryServiceService } from "../../../../src/gen/envoy/service/discovery/v3/ads.ts";
@@ -11,6 +9,7 @@ import {
   WatchRequest,
 } from "../../../../src/gen/weir/v1/discovery.ts";
 import { waitUntil } from "../../../support/harness/wait-until.ts";
+import { runCommand } from "../../../support/programs/run-command.ts";
 import { accessOf, type Region } from "../region.ts";
 import { INSTANCE_IPS, PORTS } from "../topology.ts";
 import type { World } from "../world.ts";
@@ -45,7 +44,7 @@ export async function checkOtherClients({ observer, regions: { eu } }: World): P
     "a Consul client": String(
       await Promise.all(NAMES.map((name) => consul(`health/service/${name}`))),
     ),
-    "a DNS client": (await promisify(execFile)(program, args)).stdout,
+    "a DNS client": await runCommand(program, args),
   };
   for (const [client, text] of Object.entries(responses)) {
     observer.expect(
