@@ -4,7 +4,8 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Fixture } from "../../support/harness/fixture.ts";
-import { LoadLoop, type Pace, type Send } from "../../support/load/load-loop.ts";
+import type { LoadLoop, Pace, Send } from "../../support/load/load-loop.ts";
+import { startLoadLoop } from "../../support/load/start-load.ts";
 import { WEIR_BUNDLE_PATH as WEIR } from "../../support/programs/weir-process.ts";
 import { type Nginx, type NginxOptions, startNginx } from "../../support/third-party/nginx.ts";
 import type { RunOutcome } from "./scale.ts";
@@ -104,9 +105,7 @@ export class Stage {
 
   /** Starts a load, which stops sending at the latest when the run ends. */
   load<Answer>(pace: Pace, send: Send<Answer>): LoadLoop<Answer> {
-    const load = new LoadLoop(pace, send);
-    this.onClose(() => void load.stop());
-    return load;
+    return startLoadLoop(pace, send, this.#fixture);
   }
 
   async nginx(options: NginxOptions): Promise<Nginx> {

@@ -5,6 +5,8 @@ import { Mesh } from "../../../src/apps/library/main.ts";
 import { Protocol } from "../../../src/gen/weir/v1/types.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import type { LoadLoop } from "../../support/load/load-loop.ts";
+import { startLoadLoop } from "../../support/load/start-load.ts";
 import { startAgent } from "../harness/agents.ts";
 import { type Replica, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
 import { startGrpcInstance } from "../harness/grpc-instances.ts";
@@ -57,13 +59,12 @@ class Caller {
   requests = 0;
   readonly #send: Send;
   #step = { wanted: 0, all: 0, fresh: 0 };
-  #isOver = false;
-  readonly #sending: Promise<void>;
+  readonly #loop: LoadLoop;
 
   constructor(name: string, send: Send) {
     this.name = name;
     this.#send = send;
-    this.#sending = this.#keepSending();
+    this.#loop = startLoadLoop({ pauseMs: 0 }, () => this.#sendBatch());
   }
 
   /** @returns the share of the new version among the next requests */
@@ -71,31 +72,26 @@ class Caller {
     const step = { wanted, all: 0, fresh: 0 };
     this.#step = step;
     const what = `${wanted} requests of ${this.name}`;
-    await Promise.race([
-      this.#sending,
-      waitUntil(what, () => step.all >= wanted, { timeoutMs: 600_000 }),
-    ]);
+    const isOver = () => step.all >= wanted || this.#loop.failures.length > 0;
+    await waitUntil(what, isOver, { timeoutMs: 600_000 });
     return step.fresh / step.all;
   }
 
-  finish(): Promise<void> {
-    this.#isOver = true;
-    return this.#sending;
+  finish(): Promise<unknown> {
+    return this.#loop.finish();
   }
 
-  async #keepSending(): Promise<void> {
-    while (!this.#isOver) {
-      const step = this.#step;
-      const isMeasured = step.all < step.wanted;
-      const count = isMeasured ? BATCH : 4;
-      const { answered, failures } = await this.#send(count);
-      this.requests += count;
-      this.failures.push(...failures.map((line) => `${this.name}: ${line}`));
-      if (!isMeasured) await delay(100);
-      else {
-        step.all += count;
-        step.fresh += answered["v2-a"] ?? 0;
-      }
+  async #sendBatch(): Promise<void> {
+    const step = this.#step;
+    const isMeasured = step.all < step.wanted;
+    const count = isMeasured ? BATCH : 4;
+    const { answered, failures } = await this.#send(count);
+    this.requests += count;
+    this.failures.push(...failures.map((line) => `${this.name}: ${line}`));
+    if (!isMeasured) await delay(100);
+    else {
+      step.all += count;
+      step.fresh += answered["v2-a"] ?? 0;
     }
   }
 }

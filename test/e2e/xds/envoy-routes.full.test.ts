@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { startLoadLoop } from "../../support/load/start-load.ts";
 import { countResults, sendRoutedHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { installEnvoy } from "../harness/envoy-binary.ts";
@@ -125,14 +126,8 @@ async function scenario(stage: Stage) {
   for (const path of ["/a%20b", "/a%2Cb", "/Administer", "/keys/a", "/.well-known", "/Users/7"])
     expect((await ask(path)).status, path).toBe(200);
 
-  let isChanging = true;
-  const bodies = new Set<string>();
-  const asking = Array.from({ length: 4 }, async () => {
-    while (isChanging) bodies.add(await body("/"));
-  });
+  const load = startLoadLoop({ pauseMs: 0, lanes: 4 }, () => body("/"));
   for (let i = 0; i < 6; i++) await apply([{ name: `n${i}`, backends: [v(i % 2 ? "v1" : "v2")] }]);
-  isChanging = false;
-  await Promise.all(asking);
-  expect([...bodies].sort()).toEqual(["v1", "v2"]);
+  expect([...new Set(await load.finish())].sort()).toEqual(["v1", "v2"]);
   return buildRunOutcome("envoy-routes", {}, []);
 }

@@ -7,6 +7,7 @@ import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startSecureCluster } from "../../support/identity/secure-cluster.ts";
+import { startLoadLoop } from "../../support/load/start-load.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
@@ -112,14 +113,9 @@ test.runIf(IS_LINUX)(
     ];
     const machine = await aMachine([web, orders]);
     await waitUntil(async () => expect(await call(web, "orders.weir")).toBe("orders for web"));
-    const seen = new Set<string>();
-    let isOver = false;
-    const load = (async () => {
-      const port = Number(web.listen.split(":")[1]);
-      const headers = { host: "orders.weir" };
-      while (!isOver)
-        seen.add(await sendRequestTo({ port }, { headers }).then(({ body }) => `${body}`, String));
-    })();
+    const port = Number(web.listen.split(":")[1]);
+    const ask = () => sendRequestTo({ port }, { headers: { host: "orders.weir" } });
+    const load = startLoadLoop({ pauseMs: 0 }, async () => `${(await ask()).body}`);
 
     let said = await machine.reload({ programs: [web, orders, cart] });
     expect(said()).toMatch(/not reloaded.*default\/cart: there is no certificate for/);
@@ -153,9 +149,7 @@ test.runIf(IS_LINUX)(
     await machine.reload({ programs: changed });
     expect(await call(cart, "web.weir")).toBe("refused");
     await waitUntil(async () => expect(await call(web, "cart.weir")).toBe("503"));
-    isOver = true;
-    await load;
-    expect([...seen]).toEqual(["orders for web"]);
+    expect([...new Set(await load.finish())]).toEqual(["orders for web"]);
   },
 );
 

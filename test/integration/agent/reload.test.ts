@@ -7,6 +7,7 @@ import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { startLoadLoop } from "../../support/load/start-load.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
@@ -59,14 +60,7 @@ test("an agent reloads its routes, instances and timeouts while it serves reques
   const [{ registrationId }] = (await page("/instances?service=app")) as [
     { registrationId: string },
   ];
-  const seen = new Set<string>();
-  let isOver = false;
-  const load = (async () => {
-    while (!isOver) {
-      seen.add(await get("/app"));
-      await new Promise((resolve) => setTimeout(resolve, 2));
-    }
-  })();
+  const load = startLoadLoop({ pauseMs: 2 }, () => get("/app"));
 
   const routed = settings(
     one("one", a, ", weight: 7, metadata: { version: 1.10 }"),
@@ -89,10 +83,8 @@ test("an agent reloads its routes, instances and timeouts while it serves reques
   await reload(settings(one("two", b)));
   expect(await page("/instances?service=app")).toMatchObject([{ id: "two" }]);
   await reload(settings(one("two", c)));
-  await waitUntil(() => expect([...seen]).toContain("200 c"));
-  isOver = true;
-  await load;
-  expect([...seen].filter((answer) => !answer.startsWith("200 "))).toEqual([]);
+  await waitUntil(() => expect(load.answers).toContain("200 c"));
+  expect((await load.finish()).filter((answer) => !answer.startsWith("200 "))).toEqual([]);
 
   await reload(settings(one("two", c)).replace("request: 1h", "request: 100ms"));
   expect(await get("/app/hang")).toMatch(/^504 /);

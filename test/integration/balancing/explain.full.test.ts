@@ -8,6 +8,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import { writeTokens } from "../../support/identity/secure-server.ts";
+import { startLoadLoop } from "../../support/load/start-load.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
@@ -133,14 +134,10 @@ test("weir top shows the traffic that an agent sends to each endpoint", async ()
   await anInstance("b");
   const agent = await anAgent(controlPlane.address, "subscribe: [orders]");
   await ask(agent);
-  let isOver = false;
-  const sending = (async () => {
-    while (!isOver) await ask(agent);
-  })();
+  const load = startLoadLoop({ pauseMs: 0 }, () => ask(agent));
   const asJson = await weir(["top", "orders", "--agent", agent.adminAddress, "-o", "json"]);
   const asTable = await weir(["top", "--agent", agent.adminAddress]);
-  isOver = true;
-  await sending;
+  await load.finish();
   const [service] = JSON.parse(asJson.out).services;
   expect(service).toMatchObject({ service: "default/orders", successRate: 1, ejections: 0 });
   const rates = service.endpoints.map(

@@ -5,6 +5,7 @@ import { Pool } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
+import { startLoadLoop } from "../../support/load/start-load.ts";
 import {
   aMeshWithIdentities,
   closeAfterTest,
@@ -18,29 +19,6 @@ import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 import { echoSocket, readUntilText, startTcpService } from "../../support/proxy/tcp-service.ts";
 
 const [ca, next] = [await testAuthority(), await testAuthority()];
-
-/** Calls `send` in eight concurrent loops until it is stopped or the test ends. */
-function underLoad(send: () => Promise<string>) {
-  const outcomes = new Map<string, number>();
-  let [count, isOver] = [0, false];
-  const loops = Array.from({ length: 8 }, async () => {
-    while (!isOver) {
-      const outcome = await send().catch(String);
-      outcomes.set(outcome, ++count);
-    }
-  });
-  const stop = async () => {
-    isOver = true;
-    await Promise.all(loops);
-    return [...outcomes.keys()];
-  };
-  onTestFinished(async () => void (await stop()));
-  const goesOn = () => {
-    const wanted = count + 50;
-    return waitUntil("further requests", () => count >= wanted);
-  };
-  return { stop, goesOn };
-}
 
 test.each(["http1", "grpc"])(
   "no %s request fails while the leaf and root certificates are rotated",
@@ -63,9 +41,13 @@ test.each(["http1", "grpc"])(
       body: "x",
       headers: { host: "orders.weir" },
     } as const;
-    const load = underLoad(async () =>
+    const load = startLoadLoop({ pauseMs: 0, lanes: 8 }, async () =>
       protocol === "grpc" ? client.say() : (await pool.request(post)).body.text(),
     );
+    const goesOn = () => {
+      const wanted = load.endedCount + 50;
+      return waitUntil("further requests", () => load.endedCount >= wanted);
+    };
     const steps = [
       async (name: string) => ({ svids: await ca.svids(name) }),
       async () => ({ roots: ca.trust.roots + next.trust.roots }),
@@ -74,12 +56,12 @@ test.each(["http1", "grpc"])(
     ];
     for (const step of steps) {
       for (const [name, identity] of Object.entries(both)) {
-        await load.goesOn();
+        await goesOn();
         identity.change(await step(name));
       }
     }
-    await load.goesOn();
-    expect(await load.stop()).toEqual(["ok"]);
+    await goesOn();
+    expect([...new Set(await load.finish())]).toEqual(["ok"]);
   },
 );
 

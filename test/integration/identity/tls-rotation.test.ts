@@ -16,6 +16,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { type KeyPairFiles, TestCa } from "../../support/identity/certificates.ts";
 import { aSecureServer, type SecureServer } from "../../support/identity/secure-server.ts";
+import { startLoadLoop } from "../../support/load/start-load.ts";
 
 /** A generous timeout that only guards against hangs: a hundred handshakes can be slow on a busy machine. */
 const NOTICED_WITHIN_MS = 90_000;
@@ -55,29 +56,8 @@ function newConnection(address: string): Promise<string> {
   });
 }
 
-/** Opens connections continuously until `stop` is called. */
 function connecting(address: string) {
-  let isStopped = false;
-  const failures: unknown[] = [];
-  let count = 0;
-  const loop = async (): Promise<void> => {
-    while (!isStopped) {
-      await newConnection(address).catch((error: unknown) => failures.push(error));
-      count++;
-    }
-  };
-  const loops = Array.from({ length: PARALLEL }, loop);
-  onTestFinished(() => {
-    isStopped = true;
-  });
-  return {
-    failures,
-    count: () => count,
-    async stop() {
-      isStopped = true;
-      await Promise.all(loops);
-    },
-  };
+  return startLoadLoop({ pauseMs: 0, lanes: PARALLEL }, () => newConnection(address));
 }
 
 /** Opens a Watch stream and keeps it open. `ends` records whether the stream has ended. */
@@ -108,7 +88,7 @@ test("a server keeps serving while its certificate file is replaced before its k
   const server = await aSecureServer({ tls: live });
   const stream = await openStream(server);
   const clients = connecting(server.address);
-  await waitUntil("some connections before", () => clients.count() > 50, {
+  await waitUntil("some connections before", () => clients.endedCount > 50, {
     timeoutMs: NOTICED_WITHIN_MS,
   });
 
@@ -120,8 +100,8 @@ test("a server keeps serving while its certificate file is replaced before its k
   expect(await newConnection(server.address)).toBe(before);
   rmSync(live.key);
   expect(() => server.security.reload()).toThrow("there is no such file");
-  const since = clients.count();
-  await waitUntil("connections in between", () => clients.count() > since + 100, {
+  const since = clients.endedCount;
+  await waitUntil("connections in between", () => clients.endedCount > since + 100, {
     timeoutMs: NOTICED_WITHIN_MS,
   });
   copyFileSync(next.key, live.key);
@@ -133,14 +113,14 @@ test("a server keeps serving while its certificate file is replaced before its k
     },
     { timeoutMs: NOTICED_WITHIN_MS },
   );
-  const until = clients.count();
-  await waitUntil("connections after", () => clients.count() > until + 50, {
+  const until = clients.endedCount;
+  await waitUntil("connections after", () => clients.endedCount > until + 50, {
     timeoutMs: NOTICED_WITHIN_MS,
   });
   await clients.stop();
 
   expect(clients.failures).toEqual([]);
-  expect(clients.count()).toBeGreaterThan(200);
+  expect(clients.endedCount).toBeGreaterThan(200);
   expect(stream.ends).toEqual([]);
   expect(after).toBe(await newConnection(server.address));
 });

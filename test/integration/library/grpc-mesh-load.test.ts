@@ -1,37 +1,24 @@
 import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { startLoadLoop } from "../../support/load/start-load.ts";
 import { endpointForServer, FakeChannelMesh } from "../../support/mesh/channel-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { startGrpcEchoServers } from "../../support/proxy/echo-server.ts";
 
-/** Makes calls continuously in 16 concurrent loops, and counts the responses. */
-class Load {
-  readonly answers: Record<string, number> = {};
-  readonly #loops: Promise<void>[];
-  #isOver = false;
-
-  constructor(client: EchoClient) {
-    this.#loops = Array.from({ length: 16 }, () => this.#call(client));
-  }
-
-  /** Waits until the server `name` has answered `more` additional calls. */
-  async until(name: string, more: number): Promise<void> {
-    const target = (this.answers[name] ?? 0) + more;
-    await waitUntil(`${name} answers`, () => (this.answers[name] ?? 0) >= target);
-  }
-
-  async end(): Promise<Record<string, number>> {
-    this.#isOver = true;
-    await Promise.all(this.#loops);
-    return this.answers;
-  }
-
-  async #call(client: EchoClient): Promise<void> {
-    while (!this.#isOver) {
-      const answer = await client.say();
-      this.answers[answer] = (this.answers[answer] ?? 0) + 1;
-    }
-  }
+/** Makes calls continuously in 16 concurrent loops. */
+function startCalls() {
+  const client = new EchoClient("weir:orders");
+  const load = startLoadLoop({ pauseMs: 0, lanes: 16 }, () => client.say());
+  return {
+    /** Waits until the server `name` has answered `more` additional calls. */
+    until(name: string, more: number) {
+      const from = load.answers.length;
+      const count = () => load.answers.slice(from).filter((answer) => answer === name).length;
+      return waitUntil(`${name} answers`, () => count() >= more);
+    },
+    /** @returns the distinct answers, sorted */
+    end: async () => [...new Set(await load.finish())].sort(),
+  };
 }
 
 test("no call fails under load while instances are drained, killed and restarted one at a time", async () => {
@@ -39,7 +26,7 @@ test("no call fails under load while instances are drained, killed and restarted
   const mesh = new FakeChannelMesh("least_request");
   mesh.open();
   mesh.setEndpoints([endpointForServer(a), endpointForServer(b)]);
-  const load = new Load(new EchoClient("weir:orders"));
+  const load = startCalls();
   await load.until("a", 50);
   await load.until("b", 50);
   mesh.setEndpoints([
@@ -60,7 +47,7 @@ test("no call fails under load while instances are drained, killed and restarted
   await waitUntil("b is idle", () => mesh.idle.includes("b"));
   b.kill();
   await load.until("a", 50);
-  expect(Object.keys(await load.end()).sort()).toEqual(["a", "b"]);
+  expect(await load.end()).toEqual(["a", "b"]);
   expect(mesh.upstream().stats).toMatchObject({ inFlight: 0, failed: 0 });
 });
 
@@ -69,12 +56,12 @@ test("retryable calls do not fail under load when an instance is killed without 
   const mesh = new FakeChannelMesh("peak_ewma");
   mesh.open("default", { retryUnavailable: true });
   mesh.setEndpoints([endpointForServer(a), endpointForServer(b), endpointForServer(c)]);
-  const load = new Load(new EchoClient("weir:orders"));
+  const load = startCalls();
   await load.until("a", 50);
   b.kill();
   await load.until("a", 50);
   mesh.setEndpoints([endpointForServer(a), endpointForServer(c)]);
   await load.until("a", 50);
-  expect(Object.keys(await load.end()).sort()).toEqual(["a", "b", "c"]);
+  expect(await load.end()).toEqual(["a", "b", "c"]);
   expect(mesh.upstream().stats.inFlight).toBe(0);
 });

@@ -20,7 +20,8 @@ test("a rate catches up on the requests that were due while the process was busy
   const load = new LoadLoop({ perSecond: 1_000 }, async () => undefined);
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
   await delay(10);
-  expect((await load.finish()).length).toBeGreaterThanOrEqual(100);
+  await load.finish();
+  expect(load.endedCount).toBeGreaterThanOrEqual(100);
 });
 
 test("a closed loop has one request per lane in flight, and continues after a failure", async () => {
@@ -30,7 +31,8 @@ test("a closed loop has one request per lane in flight, and continues after a fa
     most = Math.max(most, load.inFlight);
     if (turn < 3) throw new Error("refused");
   });
-  await waitUntil("ten requests succeed", () => load.answers.length >= 10);
+  await waitUntil("ten requests succeed", () => load.endedCount >= 13);
   await expect(load.finish()).rejects.toThrow(/^3 of \d+ requests failed: .* Error: refused$/);
   expect(most).toBe(3);
+  expect(load.answers).toEqual([]);
 });

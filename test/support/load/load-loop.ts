@@ -36,10 +36,12 @@ export type Send<Answer> = (turn: number, dueAtMs: number) => Promise<Answer>;
 
 /** Calls `send` at a pace until it is stopped, and records the outcomes in the order in which the requests end. */
 export class LoadLoop<Answer = unknown> {
+  /** Omits `undefined`, so a long load whose `send` returns nothing needs no more memory over time. */
   readonly answers: Answer[] = [];
   /** The time and the error of each failed request. */
   readonly failures: string[] = [];
   sentCount = 0;
+  endedCount = 0;
   readonly #send: Send<Answer>;
   readonly #running = new Set<Promise<void>>();
   readonly #timer: NodeJS.Timeout | undefined;
@@ -51,10 +53,6 @@ export class LoadLoop<Answer = unknown> {
       this.#timer = setInterval(() => this.#track(this.#request()), pace.everyMs);
     else if ("perSecond" in pace) this.#timer = this.#keepRate(pace);
     else for (let lane = 0; lane < (pace.lanes ?? 1); lane++) this.#track(this.#runLane(pace));
-  }
-
-  get endedCount(): number {
-    return this.answers.length + this.failures.length;
   }
 
   get inFlight(): number {
@@ -98,11 +96,13 @@ export class LoadLoop<Answer = unknown> {
 
   async #request(dueAtMs = performance.now()): Promise<void> {
     try {
-      this.answers.push(await this.#send(this.sentCount++, dueAtMs));
+      const answer = await this.#send(this.sentCount++, dueAtMs);
+      if (answer !== undefined) this.answers.push(answer);
     } catch (error) {
       const cause = error instanceof Error && error.cause ? ` (${error.cause})` : "";
       this.failures.push(`${new Date().toISOString()} ${error}${cause}`);
     }
+    this.endedCount++;
   }
 
   #track(work: Promise<void>): void {

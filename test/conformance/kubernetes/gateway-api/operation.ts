@@ -74,7 +74,8 @@ export function scenario(files: GatewayApiFiles, say: (line: string) => void): P
     await shop.programmed();
     await shop.leadsTo("orders");
     stage.note("the Gateway reaches a pod by strict mutual TLS");
-    const stopLoad = startLoad(`http://${shop.address}/`);
+    const url = `http://${shop.address}/`;
+    const load = stage.load({ pauseMs: 20, lanes: CLIENTS }, () => post(url));
     await changeListeners(stage, shop);
     await routeInMesh(stage, shop);
     await weir(["apply", "--file=-", "--wait"], JSON.stringify(PLAINTEXT));
@@ -82,7 +83,8 @@ export function scenario(files: GatewayApiFiles, say: (line: string) => void): P
     await shop.leadsTo("plain");
     stage.note("the route has moved to a Service that was not imported");
     const idleWrites = await disruptControllers(stage, shop);
-    const { requests, failures } = await stopLoad();
+    await load.stop();
+    const { sentCount: requests, failures } = load;
     await shop.kubectl("delete", "gateway/edge", "httproute/orders");
     await waitUntil(
       "the removal",
@@ -235,30 +237,10 @@ async function disruptControllers(stage: Stage, shop: Shop): Promise<number> {
   return (await versions()).filter((one) => !before.includes(one)).length;
 }
 
-/** Sends POSTs, which clients never retry, on keep-alive connections. @returns a function that stops the load */
-function startLoad(url: string): () => Promise<{ requests: number; failures: string[] }> {
-  const result = { requests: 0, failures: [] as string[] };
-  let isRunning = true;
-  const send = async () => {
-    const response = await fetch(url, {
-      method: "POST",
-      body: "order",
-      signal: AbortSignal.timeout(30_000),
-    });
-    const body = await response.text();
-    if (!response.ok) throw new Error(`${response.status} ${body.trim()}`);
-  };
-  const clients = Array.from({ length: CLIENTS }, async () => {
-    for (; isRunning; await sleep(20)) {
-      result.requests += 1;
-      await send().catch((error: Error) =>
-        result.failures.push(`${new Date().toISOString()} ${error.cause ?? error}`),
-      );
-    }
-  });
-  return async () => {
-    isRunning = false;
-    await Promise.all(clients);
-    return result;
-  };
+/** Sends a POST, which clients never retry, on a keep-alive connection. */
+async function post(url: string): Promise<void> {
+  const signal = AbortSignal.timeout(30_000);
+  const response = await fetch(url, { method: "POST", body: "order", signal });
+  const body = await response.text();
+  if (!response.ok) throw new Error(`${response.status} ${body.trim()}`);
 }
