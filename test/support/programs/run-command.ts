@@ -23,7 +23,8 @@ export function runCommand(
       if (error === null) return resolve(stdout);
       const command = [program, ...args].map((word) => word.replace(/\n.*/s, " ...")).join(" ");
       const output = `${stdout}${stderr}`.trim().split("\n").slice(-QUOTED_LINES).join("\n");
-      reject(new Error(`${command} ended with ${error.signal ?? error.code}:\n${output}`));
+      const message = `${command} ended with ${error.signal ?? error.code}:\n${output}`;
+      reject(new Error(message, { cause: error }));
     });
     // A command that ends early does not read its input.
     child.stdin?.on("error", () => undefined).end(input);
