@@ -2,22 +2,18 @@ import { createServer, type Server } from "node:http";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
-import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { freeAddress, freePort } from "../../support/harness/free-port.ts";
 import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aRunningServer } from "../../support/mesh/mesh.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 
 const WITHIN_MS = 20_000;
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-  });
 });
 
 /** Stops `running` when the test finishes, unless the test has already stopped it. */
@@ -32,14 +28,7 @@ function stopAfterTest<T extends { stop(): Promise<void> }>(running: T): T {
 }
 
 async function aServer(more: { listen?: string; stateDir?: string; settleAfter?: string } = {}) {
-  const flags = {
-    listen: await freeAddress(),
-    admin: "127.0.0.1:0",
-    settleAfter: "0s",
-    stateDir: "none",
-    ...more,
-  };
-  return stopAfterTest(await runServer(serverConfigFrom({ flags, env: {} }).settings, "test"));
+  return aRunningServer({ listen: await freeAddress(), ...more });
 }
 
 async function anAgent(controlPlane: string, fileText = "", stateDir = scratchFolder()) {

@@ -1,8 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { grpcWatchSource } from "../../../src/client/grpc/watch-client.ts";
 import type { WatchStream } from "../../../src/client/watch-source.ts";
@@ -15,27 +13,17 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
+import { aRunningServer } from "../../support/mesh/mesh.ts";
 import { WEIR_VERSION } from "../../support/programs/version.ts";
 import { runWeirCheck } from "../../support/programs/weir-check.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-  });
 });
 
 async function aServer(listen = "127.0.0.1:0") {
-  const flags = { listen, admin: "127.0.0.1:0", settleAfter: "0s", stateDir: "none" };
-  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, WEIR_VERSION);
-  let stopped: Promise<void> | undefined;
-  const stop = () => {
-    stopped ??= server.stop();
-    return stopped;
-  };
-  onTestFinished(stop);
-  return { ...server, stop };
+  return aRunningServer({ listen }, WEIR_VERSION);
 }
 
 function anApi(address: string) {

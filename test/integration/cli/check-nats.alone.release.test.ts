@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
+import type { RunningServer } from "../../../src/apps/control-plane/main.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aRunningServer } from "../../support/mesh/mesh.ts";
 import { WEIR_VERSION } from "../../support/programs/version.ts";
 import { runWeirCheck, type WeirCheckResult } from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
@@ -18,24 +18,10 @@ const SINGLE_SERVER_FINDINGS = [
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-  });
 });
 
 async function aReplica(replicaId: string, nats: string, more: Record<string, string> = {}) {
-  const flags = {
-    replicaId,
-    nats,
-    listen: "127.0.0.1:0",
-    admin: "127.0.0.1:0",
-    settleAfter: "0s",
-    stateDir: scratchFolder(),
-    ...more,
-  };
-  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, WEIR_VERSION);
-  onTestFinished(() => server.stop());
-  return server;
+  return aRunningServer({ replicaId, nats, stateDir: scratchFolder(), ...more }, WEIR_VERSION);
 }
 
 /** Repeats `weir check` until it reports a finding. @param id the finding id, or alternatives separated by `|` */

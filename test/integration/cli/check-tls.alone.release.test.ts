@@ -4,12 +4,11 @@ import { get } from "node:https";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { createServer } from "node:tls";
-import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { runServer } from "../../../src/apps/control-plane/main.ts";
+import { beforeEach, expect, test, vi } from "vitest";
 import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { type KeyPairFiles, TestCa } from "../../support/identity/certificates.ts";
+import { aRunningServer } from "../../support/mesh/mesh.ts";
 import { WEIR_VERSION } from "../../support/programs/version.ts";
 import {
   type CheckFinding,
@@ -26,22 +25,11 @@ beforeEach(() => {
   folder = scratchFolder();
   ca = new TestCa(folder);
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-  });
 });
-
-async function aRunningServer(flags: Record<string, string>) {
-  const common = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s" };
-  const { settings } = serverConfigFrom({ flags: { ...common, ...flags }, env: {} });
-  const server = await runServer(settings, WEIR_VERSION);
-  onTestFinished(() => server.stop());
-  return server;
-}
 
 /** @returns the server's gRPC address. */
 async function aServer(flags: Record<string, string> = {}): Promise<string> {
-  return (await aRunningServer(flags)).grpcAddress;
+  return (await aRunningServer(flags, WEIR_VERSION)).grpcAddress;
 }
 
 const tls = ({ cert, key }: KeyPairFiles): Record<string, string> => ({

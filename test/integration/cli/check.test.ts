@@ -4,8 +4,6 @@ import { join } from "node:path";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { weirGrpcServices } from "../../../src/api/grpc/weir-services.ts";
 import type { ServerHostState } from "../../../src/api/server-host.ts";
-import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { memoryStore } from "../../../src/apps/control-plane/resources/io/local-store.ts";
 import { startControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { updateEncoder } from "../../../src/discovery/wire/update.ts";
@@ -17,6 +15,7 @@ import { startTestGrpcServer } from "../../support/control-plane/grpc-test-serve
 import { freeAddress, freePort } from "../../support/harness/free-port.ts";
 import { serveLocally } from "../../support/harness/local-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aRunningServer } from "../../support/mesh/mesh.ts";
 import { WEIR_VERSION } from "../../support/programs/version.ts";
 import { runWeirCheck } from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
@@ -25,27 +24,10 @@ import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-  });
 });
 
 async function aServer(more: Record<string, string | boolean> = {}, version = WEIR_VERSION) {
-  const flags = {
-    listen: await freeAddress(),
-    admin: "127.0.0.1:0",
-    settleAfter: "0s",
-    stateDir: "none",
-    ...more,
-  };
-  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, version);
-  let stopped: Promise<void> | undefined;
-  const stop = () => {
-    stopped ??= server.stop();
-    return stopped;
-  };
-  onTestFinished(stop);
-  return { ...server, stop };
+  return aRunningServer({ listen: await freeAddress(), ...more }, version);
 }
 
 /** Starts a TCP server that is not Weir. @returns its address. */

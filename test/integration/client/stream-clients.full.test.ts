@@ -1,7 +1,5 @@
 import { createServer, type Socket } from "node:net";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { runServer } from "../../../src/apps/control-plane/main.ts";
 import type { RegistrationResult } from "../../../src/client/attach-source.ts";
 import { STREAM_OPEN_TIMEOUT_MS } from "../../../src/client/connection-loop.ts";
 import { EndpointWatch } from "../../../src/client/endpoint-watch.ts";
@@ -20,20 +18,11 @@ import { EMPTY_ENDPOINT_CACHE } from "../../support/client/watches-nothing.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { serveLocally } from "../../support/harness/local-server.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aRunningServer } from "../../support/mesh/mesh.ts";
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-  });
 });
-
-async function aServer(settleAfter = "0s") {
-  const flags = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter };
-  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
-  onTestFinished(() => server.stop());
-  return server;
-}
 
 /** Opens a Watch stream that acknowledges every update and records all events. */
 function watched(address: string, agentId = "agent-1") {
@@ -109,7 +98,7 @@ function registration(i: number, port = 8_080) {
 }
 
 test("5,000 instances register in batches, and reach a watcher in chunks with a matching digest", async () => {
-  const { grpcAddress } = await aServer();
+  const { grpcAddress } = await aRunningServer();
   const { session, results, isWelcome } = attached(grpcAddress);
   await waitUntil("the welcome", isWelcome);
   for (let batch = 0; batch < 5; batch++) {
@@ -137,7 +126,7 @@ test("5,000 instances register in batches, and reach a watcher in chunks with a 
 });
 
 test("subscriptions above the limit are rejected with a reason, and the stream stays open", async () => {
-  const { grpcAddress } = await aServer("10m");
+  const { grpcAddress } = await aRunningServer({ settleAfter: "10m" });
   const { stream, refusals, updates, ends } = watched(grpcAddress);
   // Until the server settles, a stream that subscribes to all services also keeps every named subscription. A few
   // messages therefore reach the limit.
@@ -160,7 +149,7 @@ test("subscriptions above the limit are rejected with a reason, and the stream s
 }, 180_000);
 
 test("an invalid instance in a batch is rejected with a reason, and the others are registered", async () => {
-  const { grpcAddress } = await aServer();
+  const { grpcAddress } = await aRunningServer();
   const { session, results, isWelcome } = attached(grpcAddress);
   await waitUntil("the welcome", isWelcome);
   session.register(1, [registration(1), registration(2, 99_999)]);
@@ -171,7 +160,7 @@ test("an invalid instance in a batch is rejected with a reason, and the others a
 });
 
 test("a stream that the server refuses ends once, with the server's reason", async () => {
-  const { grpcAddress } = await aServer();
+  const { grpcAddress } = await aRunningServer();
   const { ends } = watched(grpcAddress, "not an id!");
   await waitUntil("the end", () => ends.length > 0);
   expect(ends).toMatchObject([{ code: 3, reason: "INVALID_ARGUMENT" }]);
@@ -184,7 +173,7 @@ test("a Watch stream to a closed port ends with UNAVAILABLE", async () => {
 });
 
 test("a Watch stream ends with status OK after the client says that it is leaving", async () => {
-  const { grpcAddress } = await aServer();
+  const { grpcAddress } = await aRunningServer();
   const { stream, ends, epoch } = watched(grpcAddress);
   await waitUntil("the welcome", () => epoch() !== undefined);
   stream.goodbye();
@@ -193,7 +182,7 @@ test("a Watch stream ends with status OK after the client says that it is leavin
 });
 
 test("a watcher fails over from a frozen server after 5 s, and closes the frozen connection", async () => {
-  const { grpcAddress } = await aServer();
+  const { grpcAddress } = await aRunningServer();
   const sockets: Socket[] = [];
   const frozen = createServer((socket) => {
     // The socket must be read in order to notice that the client has closed it.
@@ -228,7 +217,7 @@ test("a watcher fails over from a frozen server after 5 s, and closes the frozen
 });
 
 test("an agent stays listed as disconnected after its stream breaks, but not after it leaves cleanly", async () => {
-  const { grpcAddress } = await aServer();
+  const { grpcAddress } = await aRunningServer();
   const api = connectApi(grpcAddress);
   onTestFinished(() => api.close());
   const cut = watched(grpcAddress, "cut");

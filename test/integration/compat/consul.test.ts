@@ -1,20 +1,20 @@
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
-import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { runServer } from "../../../src/apps/control-plane/main.ts";
+import { expect, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { writeTokens } from "../../support/identity/secure-server.ts";
-import { aServer } from "../../support/mesh/mesh.ts";
+import { aRunningServer, aServer } from "../../support/mesh/mesh.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
 
 /** Starts a server with a token-protected Consul API. @returns `ask`, which sends it a request, and `stop` */
 async function aConsul(folder: string, more: object = {}) {
-  const ports = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", consul: "127.0.0.1:0" };
   const tokenFile = writeTokens(join(folder, "tokens"), `shop:${TOKEN}`);
-  const flags = { ...ports, stateDir: folder, settleAfter: "0s", tokenFile, ...more };
-  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
-  onTestFinished(() => server.stop());
+  const server = await aRunningServer({
+    consul: "127.0.0.1:0",
+    stateDir: folder,
+    tokenFile,
+    ...more,
+  });
   const ask = (path: string, init: RequestInit = {}) =>
     fetch(`http://${server.compatListeners.consul}/v1/${path}`, {
       headers: { "x-consul-token": TOKEN, "content-type": "text/plain" },

@@ -2,14 +2,13 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect, nkeys } from "nats";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { markedCodeBlocksIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
+import { aRunningServer } from "../../support/mesh/mesh.ts";
 import { natsCredentials } from "../../support/replication/nats-credentials.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
 
@@ -19,9 +18,6 @@ const DOC = "docs/tasks/nats.md";
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-  });
 });
 
 function documented(kind: string, name: string): string {
@@ -58,25 +54,12 @@ function flagsOf(name: string, files: Readonly<Record<string, string>>): Record<
   return flags;
 }
 
-async function aReplica(
-  replicaId: string,
-  flags: Readonly<Record<string, string>>,
-): Promise<RunningServer> {
-  const all = {
-    ...flags,
-    listen: "127.0.0.1:0",
-    admin: "127.0.0.1:0",
-    replicaId,
-    settleAfter: "0s",
-  };
-  const server = await runServer(serverConfigFrom({ flags: all, env: {} }).settings, "test");
-  onTestFinished(() => server.stop());
-  return server;
-}
-
 /** Checks that two replicas find each other and share a policy, without any NATS permission error. */
 async function replicasWork(flags: Readonly<Record<string, string>>): Promise<void> {
-  const servers = [await aReplica("one", flags), await aReplica("two", flags)];
+  const servers = [
+    await aRunningServer({ ...flags, replicaId: "one" }),
+    await aRunningServer({ ...flags, replicaId: "two" }),
+  ];
   const [one, two] = servers.map(({ grpcAddress }) => connectApi(grpcAddress));
   if (one === undefined || two === undefined) throw new Error("two replicas");
   onTestFinished(() => {
@@ -182,7 +165,10 @@ describe.skipIf(findNatsServer() === undefined)("the configurations of docs/task
       "nats://10.0.0.1:4222": nats.url,
       "/etc/weir/nats-password": fileOf("change-me"),
     };
-    const { grpcAddress } = await aReplica("one", flagsOf("password", files));
+    const { grpcAddress } = await aRunningServer({
+      ...flagsOf("password", files),
+      replicaId: "one",
+    });
     const api = connectApi(grpcAddress);
     onTestFinished(() => api.close());
     const denied = await waitUntil("it is told", async () => {

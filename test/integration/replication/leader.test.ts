@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ControlPlaneApi } from "../../../src/api/control-plane-api.ts";
-import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
+import type { RunningServer } from "../../../src/apps/control-plane/main.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import type { LeaderLeaseStore } from "../../../src/shared/nats/leadership.ts";
 import { createNatsLeaseStore } from "../../../src/shared/nats/lease-cell.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
 import { freeAddress } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aRunningServer } from "../../support/mesh/mesh.ts";
 import { startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/replication/nats-server.ts";
 
@@ -27,9 +27,6 @@ const PERMISSIONS = `authorization { users: [ { user: weir, password: secret, pe
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-  });
 });
 
 /** Starts NATS with restricted permissions. @returns a URL that includes the user's credentials */
@@ -46,15 +43,8 @@ interface Replica {
 }
 
 async function aReplica(replicaId: string, nats: string): Promise<Replica> {
-  const context = {
-    listen: await freeAddress(),
-    admin: "127.0.0.1:0",
-    settleAfter: "0s",
-    stateDir: "none",
-  };
-  const flags = { ...context, replicaId, nats, cluster: "test" };
-  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
-  onTestFinished(() => server.stop());
+  const listen = await freeAddress();
+  const server = await aRunningServer({ listen, replicaId, nats, cluster: "test" });
   const api = connectApi(server.grpcAddress);
   onTestFinished(() => api.close());
   return { server, api, leader: async () => (await api.admin.listMembers({})).leader };

@@ -5,8 +5,7 @@ import { get } from "node:https";
 import { text } from "node:stream/consumers";
 import { Client, type ServiceError, status } from "@grpc/grpc-js";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
+import type { RunningServer } from "../../../src/apps/control-plane/main.ts";
 import {
   type HealthCheckRequest,
   HealthClient,
@@ -23,6 +22,7 @@ import { connectTestClient } from "../../support/control-plane/grpc-test-server.
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
+import { aRunningServer } from "../../support/mesh/mesh.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
 /** Tests the metrics of a real server after real calls. */
@@ -32,15 +32,8 @@ const HELLO = { clientId: "c", softwareVersion: "1" };
 let server: RunningServer;
 let client: RegistryServiceClient;
 
-async function run(more: Record<string, string> = {}): Promise<RunningServer> {
-  const flags = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s", ...more };
-  const running = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
-  onTestFinished(() => running.stop());
-  return running;
-}
-
 beforeEach(async () => {
-  server = await run();
+  server = await aRunningServer();
   client = connectTestClient(RegistryServiceClient, server.grpcAddress);
 });
 
@@ -103,7 +96,7 @@ test("the certificate expiry metric follows the certificate in use, even after a
   expect(await page()).not.toContain("weir_cert_expiry_timestamp_seconds");
   const ca = new TestCa(scratchFolder());
   const [first, next] = [ca.issue({ days: 20 }), ca.issue({ days: 25 })];
-  const secured = await run({ tlsCert: first.cert, tlsKey: first.key });
+  const secured = await aRunningServer({ tlsCert: first.cert, tlsKey: first.key });
   const endOf = (path: string): number =>
     new X509Certificate(readFileSync(path)).validToDate.getTime() / 1_000;
   const line = (seconds: number) => `weir_cert_expiry_timestamp_seconds ${seconds}\n`;

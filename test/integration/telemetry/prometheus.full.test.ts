@@ -4,14 +4,13 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ControlPlaneApi } from "../../../src/api/control-plane-api.ts";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
-import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
+import type { RunningServer } from "../../../src/apps/control-plane/main.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aServer } from "../../support/mesh/mesh.ts";
+import { aRunningServer, aServer } from "../../support/mesh/mesh.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/replication/nats-server.ts";
@@ -26,13 +25,6 @@ import { findPrometheus, Prometheus } from "../../support/third-party/prometheus
 /** Tests packaging/prometheus and packaging/grafana against a real Prometheus, two replicas and an agent. */
 
 const FOLDER = repositoryFile("packaging/prometheus");
-
-async function aReplica(replicaId: string, nats: string): Promise<RunningServer> {
-  const flags = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s", replicaId, nats };
-  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
-  onTestFinished(() => server.stop());
-  return server;
-}
 
 /**
  * Starts an agent with an instance that exports its own metrics.
@@ -102,9 +94,6 @@ async function choices(prometheus: Prometheus, { query }: GrafanaVariable): Prom
 
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-  });
 });
 
 const isInstalled = findPrometheus("prometheus") !== undefined && findNatsServer() !== undefined;
@@ -113,7 +102,10 @@ describe.skipIf(!isInstalled)("a real Prometheus (needs prometheus and nats-serv
   test("a real Prometheus with the shipped configuration scrapes a healthy mesh and fires no alert", async () => {
     const nats = await NatsServerProcess.start({ hasJetStream: true });
     onTestFinished(() => nats.stop());
-    const replicas = [await aReplica("one", nats.url), await aReplica("two", nats.url)];
+    const replicas = [
+      await aRunningServer({ replicaId: "one", nats: nats.url }),
+      await aRunningServer({ replicaId: "two", nats: nats.url }),
+    ];
     const controlPlane = replicas[0]?.grpcAddress ?? "";
     const agent = await anAgent(controlPlane);
     await waitUntil("its instance answers", async () => {

@@ -2,42 +2,35 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import { onTestFinished, vi } from "vitest";
 import type { ControlPlaneApi } from "../../../src/api/control-plane-api.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { runServer } from "../../../src/apps/control-plane/main.ts";
+import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
 import { type ConnectOptions, Mesh } from "../../../src/apps/library/main.ts";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
-import type { CompatListenerAddresses } from "../../../src/shared/core/compat-listeners.ts";
 import type { Protocol, ServiceDefaults } from "../../../src/shared/core/instance.ts";
 import type { RegistrationId } from "../../../src/shared/core/names.ts";
 import { quietLog } from "../control-plane/control-plane.ts";
 import { freeAddress, listenOnFreePort } from "../harness/free-port.ts";
 import { anInstance } from "../registry/builders.ts";
 
-/** Runs a control plane in this process. @param more additional settings. @returns its addresses */
-export async function aControlPlaneServer(more: Readonly<Record<string, string>> = {}): Promise<{
-  address: string;
-  adminAddress: string;
-  compatListeners: CompatListenerAddresses;
-  stop(): Promise<void>;
-}> {
-  vi.stubEnv("WEIR_LOG_LEVEL", "silent");
-  const flags = {
-    listen: await freeAddress(),
-    admin: "127.0.0.1:0",
-    settleAfter: "0s",
-    stateDir: "none",
-    ...more,
-  };
-  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
+/** Runs a control plane in this process, until the test stops it or ends. @param more additional settings */
+export async function aRunningServer(more: object = {}, version = "test"): Promise<RunningServer> {
+  const ports = { listen: "127.0.0.1:0", admin: "127.0.0.1:0" };
+  const flags = { ...ports, settleAfter: "0s", stateDir: "none", ...more };
+  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, version);
   let stopped: Promise<void> | undefined;
   const stop = () => {
     stopped ??= server.stop();
     return stopped;
   };
-  onTestFinished(async () => {
-    await stop();
-    vi.unstubAllEnvs();
-  });
-  const { grpcAddress: address, adminAddress, compatListeners } = server;
+  onTestFinished(stop);
+  return { ...server, stop };
+}
+
+/** A silent `aRunningServer` on a reserved port, which a successor can use. @returns its addresses */
+export async function aControlPlaneServer(more: Readonly<Record<string, string>> = {}) {
+  vi.stubEnv("WEIR_LOG_LEVEL", "silent");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const server = await aRunningServer({ listen: await freeAddress(), ...more });
+  const { grpcAddress: address, adminAddress, compatListeners, stop } = server;
   return { address, adminAddress, compatListeners, stop };
 }
 
