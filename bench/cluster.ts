@@ -47,16 +47,12 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   fixture.defer(() => nats.stop());
   const natsUrl = (await options.reach?.(nats.url)) ?? nats.url;
   const replicas: Replica[] = [];
-  fixture.defer(() => Promise.all(replicas.map((replica) => replica.stop())));
   const start = async (index: number, address: string, adminAddress: string): Promise<void> => {
     const replicaId = REPLICAS[index] ?? "";
     const stateDir = options.hasState ? join(folder, replicaId) : "none";
     const place = { replicaId, address, advertise: address, adminAddress, stateDir };
-    const replica = await startReplica(
-      weir,
-      { ...place, nats: natsUrl, settleAfter, flags },
-      "healthz",
-    );
+    const settings = { ...place, nats: natsUrl, settleAfter, flags };
+    const replica = await fixture.enter(() => startReplica(weir, settings, "healthz"));
     replicas[index] = replica;
     await options.onLoaded?.(replica);
     const isReady = async (): Promise<boolean> => (await fetch(`http://${adminAddress}/readyz`)).ok;

@@ -1,9 +1,7 @@
 /** Starts and ends the processes of a bench. */
 
 import type { ChildProcess } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { type ServerSettings, serverArguments } from "../test/e2e/harness/server.ts";
 import { Fixture } from "../test/support/harness/fixture.ts";
@@ -45,17 +43,12 @@ async function startScript(file: string): Promise<Server> {
 
 /** One replica that is settled at once, which would otherwise take 30 seconds. @param flags more of `weir server` */
 export async function startWeirServer(flags: readonly string[] = []): Promise<Server> {
-  const stateDir = mkdtempSync(join(tmpdir(), "weir-bench-state-"));
-  const server = await startReplica([...NODE, ensureProgramBundle()], {
-    stateDir,
-    settleAfter: "0s",
-    flags,
-  });
-  const stop = async (): Promise<void> => {
-    await server.stop();
-    rmSync(stateDir, { recursive: true, force: true });
-  };
-  return { ...server, stop };
+  const fixture = new Fixture();
+  const settings = { stateDir: fixture.newFolder(), settleAfter: "0s", flags };
+  const server = await fixture.enter(() =>
+    startReplica([...NODE, ensureProgramBundle()], settings),
+  );
+  return { ...server, stop: () => fixture.close() };
 }
 
 /** One replica with default settings that keeps no state. */
