@@ -9,6 +9,7 @@ import { ensurePythonPackages } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
+import { installNpmPackage } from "../support/programs/npm.ts";
 import { runCommand } from "../support/programs/run-command.ts";
 import type { ClientUnderTest } from "./client.ts";
 import { serviceClientTest, springClientBuilder } from "./service-client.ts";
@@ -94,17 +95,8 @@ function python(packageName: string, version: string): ClientUnderTest {
 
 async function runNode(stage: Stage): Promise<void> {
   const folder = join(FOLDER, "npm");
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  if (!existsSync(join(folder, "node_modules/consul"))) {
-    await runCommand("npm", [
-      "install",
-      "--prefix",
-      folder,
-      "--no-audit",
-      "--no-fund",
-      "consul@2.0.1",
-    ]);
-  }
+  if (!existsSync(join(folder, "node_modules/consul")))
+    await installNpmPackage(folder, "consul", "2.0.1");
   const port = await startConsul(stage);
   await finish(stage, "node", [
     process.execPath,

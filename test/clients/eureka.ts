@@ -1,4 +1,3 @@
-import { mkdir } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -6,7 +5,7 @@ import { buildJavaProgram } from "../e2e/harness/java-program.ts";
 import { ensurePythonPackages } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
-import { runProgramIn } from "../support/programs/npm.ts";
+import { installNpmPackage } from "../support/programs/npm.ts";
 import type { ClientUnderTest } from "./client.ts";
 import { expectClientSeesChanges, startServerWithApi } from "./orders.ts";
 import { startPrometheus } from "./prometheus.ts";
@@ -59,16 +58,7 @@ export async function installPythonClient(): Promise<readonly string[]> {
 
 async function nodeClient(): Promise<readonly string[]> {
   const folder = join(FOLDER, "eureka-js-client-4.5.0");
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  const quiet = ["--no-audit", "--no-fund", "--loglevel=error"];
-  await runProgramIn(folder, "npm", [
-    "install",
-    "--prefix",
-    folder,
-    ...quiet,
-    "eureka-js-client@4.5.0",
-  ]);
-  const installed = join(folder, "node_modules", "eureka-js-client");
+  const installed = await installNpmPackage(folder, "eureka-js-client", "4.5.0");
   return [process.execPath, join(SOURCES, "client.cjs"), installed];
 }
 

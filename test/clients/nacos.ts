@@ -1,4 +1,3 @@
-import { mkdir } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -6,7 +5,7 @@ import { buildJavaProgram } from "../e2e/harness/java-program.ts";
 import { ensurePythonPackages } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 import { freePort } from "../support/harness/free-port.ts";
-import { runProgramIn } from "../support/programs/npm.ts";
+import { installNpmPackage } from "../support/programs/npm.ts";
 import type { ClientUnderTest } from "./client.ts";
 import { startServerWithApi, waitForStringList } from "./orders.ts";
 import { type ClientRegistry, serviceClientTest } from "./service-client.ts";
@@ -38,18 +37,8 @@ async function weirAsHttp(stage: Stage): Promise<ClientRegistry> {
 }
 
 async function nodeClient(): Promise<readonly string[]> {
-  const folder = join(FOLDER, "nacos-2.6.0");
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  await runProgramIn(folder, "npm", [
-    "install",
-    "--prefix",
-    folder,
-    "--no-audit",
-    "--no-fund",
-    "--loglevel=error",
-    "nacos@2.6.0",
-  ]);
-  return [process.execPath, join(SOURCES, "client.cjs"), join(folder, "node_modules", "nacos")];
+  const installed = await installNpmPackage(join(FOLDER, "nacos-2.6.0"), "nacos", "2.6.0");
+  return [process.execPath, join(SOURCES, "client.cjs"), installed];
 }
 
 /** Checks that a Dubbo consumer follows providers as they start and stop. */

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../support/harness/free-port.ts";
+import { freeAddress } from "../support/harness/free-port.ts";
 import { waitUntil } from "../support/harness/wait-until.ts";
 import { WeirProcess } from "../support/programs/weir-process.ts";
 import { NatsServerProcess } from "../support/replication/nats-server.ts";
@@ -36,14 +36,12 @@ export interface SampleMesh {
   stop(): Promise<void>;
 }
 
-const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
-
 const portOf = (at: string): number => Number(at.split(":")[1]);
 
 export async function startSampleMesh(): Promise<SampleMesh> {
   const folder = mkdtempSync(join(tmpdir(), "weir-compat-"));
   const at = {} as Record<SampleMeshPort, string>;
-  for (const name of PORTS) at[name] = await address();
+  for (const name of PORTS) at[name] = await freeAddress();
   const nats = await NatsServerProcess.start({
     hasJetStream: true,
     config: `http: "${at.monitor}"`,
@@ -99,7 +97,7 @@ export async function startSampleMesh(): Promise<SampleMesh> {
       at.dns,
     );
     // The second replica advertises no address, so that the agent stays connected to the first.
-    replica("two", await address(), await address());
+    replica("two", await freeAddress(), await freeAddress());
     weir(["agent", "--config", "agent.yaml"]);
     await waitUntil("both replicas are settled and requests pass", async () => {
       const { members } = (await (await fetch(`http://${at.admin}/members`)).json()) as {

@@ -2,15 +2,13 @@ import { X509Certificate } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Agent, request } from "undici";
-import { freePort } from "../../support/harness/free-port.ts";
+import { freeAddress, freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** A host name that resolves to an address at which no program listens. */
 export const UNREACHABLE_HOST = "misdirected.example.com";
-
-const anyAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
 /** Starts Let's Encrypt's test CA, with a DNS server that resolves all names but `MISDIRECTED` to 127.0.0.1. */
 export async function startPebble(
@@ -22,7 +20,7 @@ export async function startPebble(
   const dns = await startDns(stage);
   const ca = new TestCa(stage.directory, `${name}-port`);
   const { cert: certificate, key: privateKey } = ca.issue();
-  const [listenAddress, managementListenAddress] = [await anyAddress(), await anyAddress()];
+  const [listenAddress, managementListenAddress] = [await freeAddress(), await freeAddress()];
   const settings = {
     listenAddress,
     managementListenAddress,
@@ -62,7 +60,7 @@ export async function startPebble(
 export type Pebble = Awaited<ReturnType<typeof startPebble>>;
 
 async function startDns(stage: Stage): Promise<string> {
-  const [dns, management] = [await anyAddress(), await anyAddress()];
+  const [dns, management] = [await freeAddress(), await freeAddress()];
   const off = ["-defaultIPv6", "-http01", "-https01", "-tlsalpn01"].flatMap((flag) => [flag, ""]);
   const flags = ["-dns01", dns, "-management", management, ...off];
   stage.spawnCommand("dns", ["env", "pebble-challtestsrv", ...flags]);

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
-import { freePort } from "../../support/harness/free-port.ts";
+import { freeAddress, freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { findHaproxy } from "../../support/third-party/haproxy.ts";
@@ -17,13 +17,11 @@ export const STEP_TIMEOUT_MS = 90_000;
 /** The load balancer's source address. It is not 127.0.0.1, so that direct clients need no PROXY header. */
 const BALANCER = "127.0.0.2";
 
-const anyAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
-
 /** Starts two replicas in strict mode, and the service `shop`, which echoes `X-Forwarded-For`. */
 export async function startEdgeMesh(stage: Stage) {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   stage.onClose(() => nats.stop());
-  const addresses = [await anyAddress(), await anyAddress()] as const;
+  const addresses = [await freeAddress(), await freeAddress()] as const;
   const run = (...args: string[]) => stage.commandOutput([...args, "--identity", "operator"]);
   const weir = (...args: string[]) => run(...args, "--server", addresses.join(","));
   const replica = async (id: string, address: string, args: string[]) =>
@@ -31,7 +29,7 @@ export async function startEdgeMesh(stage: Stage) {
       id,
       address,
       args,
-      adminAddress: await anyAddress(),
+      adminAddress: await freeAddress(),
       settleAfter: "3s",
       nats: `nats://127.0.0.1:${nats.port}`,
       cut: () => undefined,
@@ -74,7 +72,7 @@ export async function startEdgeMesh(stage: Stage) {
 export type EdgeMesh = Awaited<ReturnType<typeof startEdgeMesh>>;
 
 export async function startGateway(stage: Stage, name: string, more: object) {
-  const [http, https, admin] = [await anyAddress(), await freePort(), await anyAddress()];
+  const [http, https, admin] = [await freeAddress(), await freePort(), await freeAddress()];
   const ports = { http, https: `127.0.0.1:${https}`, admin, metrics: "none" };
   const own = { route: "edge", stateDir: name, proxyProtocol: [BALANCER] };
   await writeFile(

@@ -60,7 +60,6 @@ export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
   let wrongRequests = 0;
   const wrong = (pair: { cert: string; key: string }): Promise<string> =>
     serve(
-      stage,
       createSecureServer(pair).on("stream", () => wrongRequests++),
       "wrong",
     );

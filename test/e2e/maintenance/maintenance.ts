@@ -1,7 +1,7 @@
 /** Restarts every part while a machine is in maintenance, and counts what still reaches the machine. */
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { freePort } from "../../support/harness/free-port.ts";
+import { freeAddress, freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { NatsServerProcess } from "../../support/replication/nats-server.ts";
 import { outcomeOf } from "../callers/checks.ts";
@@ -95,14 +95,13 @@ export function runMaintenanceTest(
 async function startReplicas(stage: Stage): Promise<{ replicas: Replica[]; ports: Ports[] }> {
   const nats = await NatsServerProcess.start({ hasJetStream: true, logPath: stage.logFor("nats") });
   stage.onClose(() => nats.stop());
-  const free = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
   const ports: Ports[] = [];
   const starts = [1, 2, 3].map(async (number) => {
     const own = {
-      consul: await free(),
-      eureka: await free(),
-      nacos: await free(),
-      "nacos-http": await free(),
+      consul: await freeAddress(),
+      eureka: await freeAddress(),
+      nacos: await freeAddress(),
+      "nacos-http": await freeAddress(),
     };
     ports.push(own);
     return startReplica(stage, {
@@ -117,8 +116,8 @@ async function startReplicas(stage: Stage): Promise<{ replicas: Replica[]; ports
       ],
       cut() {},
       heal() {},
-      address: await free(),
-      adminAddress: await free(),
+      address: await freeAddress(),
+      adminAddress: await freeAddress(),
     });
   });
   const replicas = await Promise.all(starts);

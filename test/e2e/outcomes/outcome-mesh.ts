@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Mesh } from "../../../src/apps/library/main.ts";
-import { freePort } from "../../support/harness/free-port.ts";
+import { freeAddress } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { trackWeirAlarms } from "../alarms/alert-trackers.ts";
 import { type AgentProcess, startAgent } from "../harness/agents.ts";
@@ -34,8 +34,7 @@ export async function startOutcomeMesh(
   cells: readonly OutcomeTestCase[],
   isSmall: boolean,
 ): Promise<OutcomeMesh> {
-  const address = async () => `127.0.0.1:${await freePort()}`;
-  const edge = await address();
+  const edge = await freeAddress();
   const flags = isSmall
     ? ["--retention", RETENTION, "--alarms", (await trackWeirAlarms(stage)).path]
     : [];
@@ -77,7 +76,7 @@ export async function startOutcomeMesh(
   const caller = { timeouts: { connect: "10s" } };
   const config = { ...caller, join: await tokenOf("web"), subscribe: servicesBy("agent") };
   const agent = await startAgent(stage, { id: "web", controlPlane, config });
-  const gatewayAdmin = await address();
+  const gatewayAdmin = await freeAddress();
   stage.weir("gateway", [
     ...["gateway", "--route", "edge", "--http", edge, "--admin", gatewayAdmin],
     ...["--state-dir", "gateway", "--server", controlPlane, "--timeouts-connect", "10s"],

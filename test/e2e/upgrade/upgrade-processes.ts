@@ -1,7 +1,7 @@
 /** Replicas and agents that can be replaced by another release, as docs/tasks/upgrading.md describes it. */
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort } from "../../support/harness/free-port.ts";
+import { freeAddress } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { RunScale } from "../harness/scale.ts";
 import { launchServer } from "../harness/server.ts";
@@ -16,8 +16,6 @@ const START_POLL_MS = 200;
 
 /** After a replica's restart, a drain may wait 40 s for its Consul clients. */
 const ANSWER_LIMIT_MS = 60_000;
-
-const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
 /** @throws Error for any status but 2xx */
 export async function requestJsonOrThrow<Answer>(
@@ -99,7 +97,7 @@ export async function createReplica(
   nats: string,
   secured?: Secured,
 ): Promise<UpgradedReplica> {
-  const [grpc, admin, consul] = [await address(), await address(), await address()];
+  const [grpc, admin, consul] = [await freeAddress(), await freeAddress(), await freeAddress()];
   const stateDir = join(stage.directory, id);
   const settings = {
     address: grpc,
@@ -169,7 +167,7 @@ export async function createAgent(
   id: string,
   settings: object,
 ): Promise<UpgradedAgent> {
-  const listen = await address();
+  const listen = await freeAddress();
   const config = join(stage.directory, `${id}.yaml`);
   writeFileSync(
     config,
@@ -187,7 +185,7 @@ export async function createAgent(
     },
     async run({ main }) {
       // Each process gets its own admin port, because on a shared port the old process might answer for the new one.
-      const next = await address();
+      const next = await freeAddress();
       const args = [
         "agent",
         "--config",

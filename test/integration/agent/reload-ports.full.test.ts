@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
 import { listen } from "../../../src/shared/listener/listen.ts";
-import { freePort } from "../../support/harness/free-port.ts";
+import { freeAddress, freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -16,8 +16,6 @@ import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
 import { aCollector } from "../../support/telemetry/collector.ts";
-
-const anAddress = async () => `127.0.0.1:${await freePort()}`;
 
 const aProgram = async (name: string) => (await aServer((_, response) => response.end(name))).port;
 
@@ -44,7 +42,7 @@ async function aReloadedAgent(settings: object) {
 }
 
 test("after a reload changes the program's port, the agent uses the old port until the new one listens", async () => {
-  const [inbound, next] = [await anAddress(), await freePort()];
+  const [inbound, next] = [await freeAddress(), await freePort()];
   const first = { service: "app", id: "app", port: await aProgram("first"), inbound };
   const { reload, call } = await aReloadedAgent({ instances: [first] });
   await waitUntil(async () => expect(await call()).toBe("first"));
@@ -66,8 +64,8 @@ test("after a reload to a program that never starts, the agent can still drain t
     if (url === "/slow") finish = () => response.end("finished");
     else response.end("first");
   });
-  const first = { service: "app", id: "app", port, inbound: await anAddress() };
-  const moved = { instances: [{ ...first, port: await freePort(), inbound: await anAddress() }] };
+  const first = { service: "app", id: "app", port, inbound: await freeAddress() };
+  const moved = { instances: [{ ...first, port: await freePort(), inbound: await freeAddress() }] };
   const { agent, reload, call } = await aReloadedAgent({ instances: [first] });
   const registration = async () => (await fetch(`http://${agent.adminAddress}/serving`)).text();
   await waitUntil(async () => expect(await call()).toBe("first"));
@@ -153,7 +151,7 @@ test("the same agent gets the default port after a restart, whichever agent star
     await aControlPlaneServer(),
     await testAuthority(),
   ];
-  const [listen, folder, port] = [await anAddress(), scratchFolder(), await aProgram("any")];
+  const [listen, folder, port] = [await freeAddress(), scratchFolder(), await aProgram("any")];
   const ownerAfter = async (...services: string[]) => {
     const agents = [];
     for (const service of services) {

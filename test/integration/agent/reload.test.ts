@@ -4,15 +4,13 @@ import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
-import { freePort } from "../../support/harness/free-port.ts";
+import { freeAddress } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startLoadLoop } from "../../support/load/start-load.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-
-const anAddress = async () => `127.0.0.1:${await freePort()}`;
 
 /** Starts `weir VERB` with a settings file. @returns a function that rewrites the file and reloads it */
 async function aProgram(verb: string, text: string) {
@@ -34,7 +32,7 @@ async function aProgram(verb: string, text: string) {
 }
 
 async function aControlPlane() {
-  const [listen, admin] = [await anAddress(), await anAddress()];
+  const [listen, admin] = [await freeAddress(), await freeAddress()];
   const settings = `listen: ${listen}\nadmin: ${admin}\nsettleAfter: 0s\n`;
   const page = async (path: string) => (await fetch(`http://${admin}${path}`)).json();
   return { listen, settings, page, reload: await aProgram("server", settings) };
@@ -45,7 +43,7 @@ test("an agent reloads its routes, instances and timeouts while it serves reques
   const serving = async (name: string) =>
     (await aServer((request, response) => request.url === "/app/hang" || response.end(name))).port;
   const [a, b, c] = [await serving("a"), await serving("b"), await serving("c")];
-  const listen = await anAddress();
+  const listen = await freeAddress();
   const settings = (instances: string, more = "") =>
     `controlPlane: ${controlPlane}\nlisten: ${listen}\nadmin: 127.0.0.1:0\ntimeouts: { request: 1h }\ninstances: [${instances}]\n` +
     `routes: [{ pathPrefix: /app, service: app }${more}]\n`;
@@ -93,7 +91,7 @@ test("an agent reloads its routes, instances and timeouts while it serves reques
 test("a server reloads its settings and alarms files, and lists the settings that need a restart", async () => {
   const { settings, page, reload } = await aControlPlane();
   const alarms = join(scratchFolder(), "alarms.yaml");
-  writeFileSync(alarms, `webhook: { url: "http://${await anAddress()}/" }`);
+  writeFileSync(alarms, `webhook: { url: "http://${await freeAddress()}/" }`);
   const next = `${settings}alarms: ${alarms}\ndns: 127.0.0.1:0`;
   expect(await reload(next)).toContain("applied: alarms; not applied until a restart: dns\n");
   writeFileSync(alarms, "webhook: { url: none }");
@@ -106,7 +104,7 @@ test("an agent that reconnected during a reload disappears from the agent list w
   const agent = await anAgent(controlPlane, "subscribe: [app]", { id: "caller" });
   const listed = async () => JSON.stringify(await page("/agents"));
   await waitUntil(async () => expect(await listed()).toContain(agent.adminAddress));
-  const flags = { controlPlane, id: "caller", listen: "127.0.0.1:0", admin: await anAddress() };
+  const flags = { controlPlane, id: "caller", listen: "127.0.0.1:0", admin: await freeAddress() };
   await agent.reload(agentConfigFrom({ flags, env: {}, fileText: "subscribe: [app]" }));
   await waitUntil(async () => expect(await listed()).toContain(flags.admin));
   await agent.stop();
@@ -114,11 +112,11 @@ test("an agent that reconnected during a reload disappears from the agent list w
 });
 
 test("an agent still reloads after the reader of its log has closed the pipe", async () => {
-  const [cwd, first, second] = [scratchFolder(), await anAddress(), await anAddress()];
+  const [cwd, first, second] = [scratchFolder(), await freeAddress(), await freeAddress()];
   const write = (admin: string) =>
     writeFileSync(join(cwd, "weir.yaml"), `listen: 127.0.0.1:0\nadmin: ${admin}`);
   write(first);
-  const flags = ["--config", "weir.yaml", "--control-plane", await anAddress()];
+  const flags = ["--config", "weir.yaml", "--control-plane", await freeAddress()];
   const weir = new WeirProcess(["agent", ...flags], { cwd });
   await weir.line(/ is up/);
   weir.child.stdout?.destroy();
@@ -139,7 +137,7 @@ test("an agent that receives SIGHUP during startup reloads its settings once it 
     "--config",
     file,
     "--control-plane",
-    await anAddress(),
+    await freeAddress(),
     "--listen=127.0.0.1:0",
     "--admin=127.0.0.1:0",
   ];

@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
-import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { aReplicaProcess, WeirProcess } from "../../support/programs/weir-process.ts";
 import { startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
 
@@ -9,32 +8,17 @@ const LIMIT_MS = 60_000;
 
 const weir = (...args: string[]) => new WeirProcess(args);
 
-async function aReplica(id: string, nats: string) {
-  const address = `127.0.0.1:${await freePort()}`;
-  const ports = ["--listen", address, "--advertise", address, "--admin", "127.0.0.1:0"];
-  const process = weir(
-    "server",
-    "--replica-id",
-    id,
-    "--nats",
-    nats,
-    "--settle-after",
-    "0s",
-    ...ports,
-  );
-  const [, admin] = await process.line(/dashboard.*http:\/\/([\d.:]+)/i);
-  const page = async (path: string) => (await fetch(`http://${admin}${path}`)).json();
-  return { address, process, page };
-}
-
 test.skipIf(findNatsServer() === undefined)(
   "running CLI commands fail over when their replica is killed",
   { timeout: 4 * LIMIT_MS },
   async () => {
     const { url } = await startNatsServer();
-    const [one, two] = await Promise.all([aReplica("one", url), aReplica("two", url)]);
+    const [one, two] = await Promise.all([
+      aReplicaProcess("one", url),
+      aReplicaProcess("two", url),
+    ]);
     await waitUntil("one knows two", async () =>
-      JSON.stringify(await one.page("/members")).includes(two.address),
+      (await one.page("/members")).includes(two.address),
     );
     // The commands get one replica's address, and learn the other address from that replica.
     const watching = weir("watch", "orders", "--server", one.address);
@@ -55,7 +39,7 @@ test.skipIf(findNatsServer() === undefined)(
     await one.process.end("SIGKILL");
     await watching.line(/connected again, watching through replica two/);
     await registering.line(/renewing again/);
-    expect(await two.page("/instances?service=orders")).toMatchObject([
+    expect(JSON.parse(await two.page("/instances?service=orders"))).toMatchObject([
       { id: "a", state: "healthy", generation: 2, session: expect.stringMatching(/./) },
     ]);
 

@@ -1,14 +1,12 @@
 import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { freePort } from "../../support/harness/free-port.ts";
+import { freeAddress } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { startNatsServer } from "../../support/replication/nats-bus.ts";
-
-const freeAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
 /** A server that is started in `cwd`, and an operator's terminal for it. */
 async function aServer(cwd: string, listen: string, flags: string[] = []) {

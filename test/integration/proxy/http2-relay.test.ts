@@ -207,7 +207,7 @@ test("the error response to a HEAD request has no body", async () => {
 });
 
 const hasCurl = await runCommand("curl", ["--version"]).then(
-  ({ stdout }) => stdout.includes("HTTP2"),
+  (stdout) => stdout.includes("HTTP2"),
   () => false,
 );
 

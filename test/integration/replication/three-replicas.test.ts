@@ -5,28 +5,18 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aServer, registerEndpoint } from "../../support/mesh/mesh.ts";
-import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { aReplicaProcess, WeirProcess } from "../../support/programs/weir-process.ts";
 import { startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
-
-async function aReplica(id: string, nats: string) {
-  const address = `127.0.0.1:${await freePort()}`;
-  const ports = ["--listen", address, "--advertise", address, "--admin", "127.0.0.1:0"];
-  const flags = ["--replica-id", id, "--nats", nats, "--settle-after", "0s", ...ports];
-  const process = new WeirProcess(["server", ...flags, "--state-dir", scratchFolder()]);
-  const [, admin] = await process.line(/dashboard.*http:\/\/([\d.:]+)/i);
-  const page = async (path: string) => (await fetch(`http://${admin}${path}`)).text();
-  return { address, process, page };
-}
 
 test.skipIf(findNatsServer() === undefined)(
   "an agent keeps receiving endpoint changes after its replica is killed",
   async () => {
     const { url } = await startNatsServer();
     const replicas = await Promise.all([
-      aReplica("one", url),
-      aReplica("two", url),
-      aReplica("three", url),
+      aReplicaProcess("one", url),
+      aReplicaProcess("two", url),
+      aReplicaProcess("three", url),
     ]);
     const [one, two, three] = replicas;
     for (const { page } of replicas)

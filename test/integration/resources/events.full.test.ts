@@ -1,11 +1,9 @@
 import { expect, test } from "vitest";
-import { freePort } from "../../support/harness/free-port.ts";
+import { freeAddress } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 import { startNatsServer } from "../../support/replication/nats-bus.ts";
 import { findNatsServer } from "../../support/replication/nats-server.ts";
-
-const freeAddress = async () => `127.0.0.1:${await freePort()}`;
 
 test.skipIf(findNatsServer() === undefined)(
   "every replica lists each change of a resource once, and a later replica lists only later changes",

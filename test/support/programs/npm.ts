@@ -1,4 +1,5 @@
-import { dirname } from "node:path";
+import { mkdir } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { runCommand } from "./run-command.ts";
 
 /** Variables that npm sets for its scripts, and that would confuse an npm started by a test. */
@@ -25,4 +26,16 @@ export function runProgramIn(
   env = terminalEnvironment(),
 ): Promise<string> {
   return runCommand(command, args, { cwd, env });
+}
+
+/** Installs a package of the registry into `folder`. @returns the package's own folder */
+export async function installNpmPackage(
+  folder: string,
+  name: string,
+  version: string,
+): Promise<string> {
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  const flags = ["--prefix", folder, "--no-audit", "--no-fund", "--loglevel=error"];
+  await runProgramIn(folder, "npm", ["install", ...flags, `${name}@${version}`]);
+  return join(folder, "node_modules", name);
 }

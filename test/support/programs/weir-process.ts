@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { freeAddress } from "../harness/free-port.ts";
 import { RunningProcess } from "../harness/running-process.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { ensureProgramBundle } from "./built-program.ts";
@@ -31,4 +32,15 @@ export class WeirProcess extends RunningProcess {
       },
     });
   }
+}
+
+/** Starts a replica that is settled at once. `page` reads its admin port. */
+export async function aReplicaProcess(id: string, nats: string) {
+  const address = await freeAddress();
+  const ports = ["--listen", address, "--advertise", address, "--admin", "127.0.0.1:0"];
+  const flags = ["--replica-id", id, "--nats", nats, "--settle-after", "0s", ...ports];
+  const process = new WeirProcess(["server", ...flags, "--state-dir", scratchFolder()]);
+  const [, admin] = await process.line(/dashboard.*http:\/\/([\d.:]+)/i);
+  const page = async (path: string) => (await fetch(`http://${admin}${path}`)).text();
+  return { address, process, page };
 }

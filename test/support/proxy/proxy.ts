@@ -22,18 +22,9 @@ import {
 } from "../../../src/proxy/upstream/upstream-service.ts";
 import { type PathRoute, routeTable } from "../../../src/routing/core/match.ts";
 import type { Endpoint } from "../../../src/shared/core/endpoint.ts";
-import {
-  type Address,
-  NO_LOCALITY,
-  NO_METADATA,
-  type Protocol,
-} from "../../../src/shared/core/instance.ts";
+import type { Address, Protocol } from "../../../src/shared/core/instance.ts";
 import { withMeshTlsMark } from "../../../src/shared/core/mesh-tls.ts";
-import {
-  type InstanceId,
-  type RegistrationId,
-  serviceKey,
-} from "../../../src/shared/core/names.ts";
+import { serviceKey } from "../../../src/shared/core/names.ts";
 import { AdmissionQueues } from "../../../src/shared/listener/admission.ts";
 import { tcpProber } from "../../../src/shared/probe/tcp-prober.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
@@ -41,6 +32,7 @@ import { createSessionSigner } from "../../../src/shared/tls/session-signer.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";
 import { Fixture } from "../harness/fixture.ts";
 import { freeAddress, freePort, listenOnFreePort } from "../harness/free-port.ts";
+import { endpointNamed } from "./loads.ts";
 
 /** A real agent data path over loopback sockets, with one service, `orders`. */
 export interface TestProxy {
@@ -166,19 +158,8 @@ export function endpointAtPort(
   address?: Address,
   protocol: Protocol = "http1",
 ): Endpoint {
-  return {
-    id: id as InstanceId,
-    registrationId: `${id}-run` as RegistrationId,
-    address: address ?? { kind: "ip", value: "127.0.0.1" },
-    ports: [{ name: "http", port, protocol }],
-    weight: 100,
-    priority: 0,
-    locality: NO_LOCALITY,
-    state: "healthy",
-    metadata: NO_METADATA,
-    hash: 0n,
-    operatorRevision: 0,
-  };
+  const ports = [{ name: "http", port, protocol }];
+  return endpointNamed(id, { registrationId: `${id}-run`, ports, ...(address && { address }) });
 }
 
 /** A real HTTP server on a free port. The fixture stops it, unless the test does so earlier. */
