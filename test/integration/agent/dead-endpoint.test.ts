@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import type { Protocol } from "../../../src/shared/core/instance.ts";
 import { startTextServer } from "../../support/control-plane/text-server.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
@@ -26,8 +26,7 @@ interface ProtocolCase {
 }
 
 async function serveHttp1(): Promise<number> {
-  const { port, stop } = await startServer((_request, response) => response.end("alive"));
-  onTestFinished(stop);
+  const { port } = await startServer((_request, response) => response.end("alive"));
   return port;
 }
 

@@ -1,5 +1,5 @@
 import { status as grpcStatus, type ServerOptions, type StatusObject } from "@grpc/grpc-js";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { reportLoad, reportLoadInterceptor } from "../../../src/apps/library/main.ts";
 import { OrcaLoadReport } from "../../../src/gen/xds/data/orca/v3/orca_load_report.ts";
 import { startTextServer } from "../../support/control-plane/text-server.ts";
@@ -14,10 +14,9 @@ const ASKING = { headers: { "endpoint-load-metrics-format": "TEXT" } };
 type Rates = Pick<OrcaLoadReport, "rpsFractional" | "eps">;
 
 async function http1Server(fails: boolean, isReporting = false): Promise<number> {
-  const { server, port, stop } = await startServer((_, response) => {
+  const { server, port } = await startServer((_, response) => {
     response.writeHead(fails ? 500 : 200).end();
   });
-  onTestFinished(stop);
   if (isReporting) reportLoad(server);
   return port;
 }

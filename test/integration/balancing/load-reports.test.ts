@@ -1,6 +1,6 @@
 import type { RequestListener } from "node:http";
 import { request } from "undici";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { reportLoad } from "../../../src/apps/library/main.ts";
 import { NO_LOCALITY } from "../../../src/shared/core/instance.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -17,9 +17,8 @@ const OPTIONS = "endpoint-load-metrics-format";
 
 /** Starts a server that reports its load. @returns its port */
 async function aLoadReportingServer(listener: RequestListener): Promise<number> {
-  const { server, port, stop } = await startServer(listener);
+  const { server, port } = await startServer(listener);
   reportLoad(server);
-  onTestFinished(stop);
   return port;
 }
 

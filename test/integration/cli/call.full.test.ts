@@ -1,30 +1,26 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
-import type { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** Tests `weir call` against a real gRPC server: Weir's control plane, registered as a service. */
 
 const ANY_PORT = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--settle-after", "0s"];
 
-const processes: RunningProcess[] = [];
 let folder: string;
 let address: string;
 let guarded: string;
 
 async function startServer(...flags: string[]): Promise<string> {
   const server = new WeirProcess(["server", ...ANY_PORT, ...flags]);
-  processes.push(server);
   const [, listens = ""] = await server.line(/gRPC API +(\S+)/);
   return listens;
 }
 
 async function weir(...args: string[]): Promise<{ exit: number | string; weir: WeirProcess }> {
   const process = new WeirProcess(args, { env: { WEIR_SERVER: address } });
-  processes.push(process);
   return { exit: await process.exited, weir: process };
 }
 
@@ -41,7 +37,7 @@ async function register(service: string, target: string): Promise<void> {
 }
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), "weir-call-"));
+  folder = scratchFolder();
   address = await startServer("--replica-id", "first");
   await register("plane", address);
   // Register a dead instance. Calls to its closed port must go to the live instance instead.
@@ -50,11 +46,6 @@ beforeAll(async () => {
   writeFileSync(tokens, "tester:0123456789abcdef0123456789abcdef\n");
   guarded = await startServer("--token-file", tokens);
   await register("guarded", guarded);
-});
-
-afterAll(async () => {
-  for (const process of processes.reverse()) await process.end("SIGKILL");
-  rmSync(folder, { recursive: true, force: true });
 });
 
 test("weir call finds a method by reflection, and avoids a dead instance", async () => {
@@ -91,7 +82,6 @@ test("weir call prints stream messages as they arrive, until the deadline", asyn
 
 test("Ctrl-C ends a weir call stream and disconnects cleanly from the control plane", async () => {
   const watching = new WeirProcess(["call", "plane", "Health/Watch", "--server", address]);
-  processes.push(watching);
   await watching.line(/SERVING/);
   expect(await watching.end("SIGINT")).toBe(130);
   const agents = await weir("agents", "-o", "json");

@@ -1,37 +1,24 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { createServer, request, type Server } from "node:http";
-import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { terminalEnvironment } from "../../support/programs/npm.ts";
 import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
+import { sendRequestTo } from "../../support/proxy/http-client.ts";
+import { startServer } from "../../support/proxy/proxy.ts";
 
 /** Tests `weir dev` and `weir agent` as processes, from registration to request. */
 let directory: string;
-let application: Server;
 let applicationPort: number;
-const started: WeirProcess[] = [];
 
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), "weir-programs-"));
-  application = createServer((_, response) => response.end("hello\n"));
-  await new Promise<void>((resolve) => application.listen(0, "127.0.0.1", resolve));
-  applicationPort = (application.address() as AddressInfo).port;
-});
-
-afterEach(async () => {
-  for (const weir of started.splice(0)) await weir.end("SIGKILL");
-  application.closeAllConnections();
-  application.close();
-  await rm(directory, { recursive: true, force: true });
+  directory = scratchFolder();
+  applicationPort = (await startServer((_, response) => response.end("hello\n"))).port;
 });
 
 function start(...args: string[]): WeirProcess {
-  const weir = new WeirProcess(args, { cwd: directory });
-  started.push(weir);
-  return weir;
+  return new WeirProcess(args, { cwd: directory });
 }
 
 const PORTS = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
@@ -51,20 +38,6 @@ async function startDev(): Promise<{
   return { dev, api, agent, admin };
 }
 
-async function ask(agent: string, service: string): Promise<{ status: number; body: string }> {
-  // fetch() does not let its caller choose the Host header.
-  return await new Promise((resolve, reject) => {
-    const call = request(`http://${agent}/`, { headers: { host: `${service}.weir` } }, (answer) => {
-      let body = "";
-      answer.setEncoding("utf8").on("data", (text: string) => {
-        body += text;
-      });
-      answer.on("end", () => resolve({ status: answer.statusCode ?? 0, body }));
-    });
-    call.on("error", reject).end();
-  });
-}
-
 test("weir dev routes a request to a newly registered service, and exits cleanly", async () => {
   const { dev, api, agent, admin } = await startDev();
   const target = `127.0.0.1:${applicationPort}`;
@@ -72,7 +45,11 @@ test("weir dev routes a request to a newly registered service, and exits cleanly
   const lease = ["--once", "--lease", "300s", "--server", api];
   const registered = start("register", "hello", target, ...lease);
   expect(await registered.exited).toBe(0);
-  expect(await ask(agent, "hello")).toEqual({ status: 200, body: "hello\n" });
+  const port = Number(agent.split(":")[1]);
+  expect(await sendRequestTo({ port }, { headers: { host: "hello.weir" } })).toMatchObject({
+    status: 200,
+    body: "hello\n",
+  });
 
   const health = start("health", "--agent", admin);
   expect(await health.exited).toBe(0);

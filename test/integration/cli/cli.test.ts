@@ -1,23 +1,20 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { connectApi } from "../../../src/client/grpc/api-client.ts";
 import { aRegisterInput } from "../../support/control-plane/control-plane.ts";
 import { freeAddress } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** Tests the command line with real processes against a real control plane. */
 let directory: string;
 let server: WeirProcess;
 let address: string;
-const started: WeirProcess[] = [];
 
 function start(...args: string[]): WeirProcess {
-  const weir = new WeirProcess(args, { cwd: directory, env: { WEIR_SERVER: address ?? "" } });
-  started.push(weir);
-  return weir;
+  return new WeirProcess(args, { cwd: directory, env: { WEIR_SERVER: address ?? "" } });
 }
 
 async function run(...args: string[]): Promise<{ exit: number | string; weir: WeirProcess }> {
@@ -28,18 +25,9 @@ async function run(...args: string[]): Promise<{ exit: number | string; weir: We
 const ANY_PORT = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), "weir-cli-"));
+  directory = scratchFolder();
   server = new WeirProcess(["server", ...ANY_PORT, "--settle-after", "0s"], { cwd: directory });
   [, address = ""] = await server.line(/gRPC API +(\S+)/);
-});
-
-afterEach(async () => {
-  for (const weir of started.splice(0)) await weir.end("SIGKILL");
-});
-
-afterAll(async () => {
-  await server.end("SIGKILL");
-  await rm(directory, { recursive: true, force: true });
 });
 
 test("the CLI can register, list, drain, undrain and evict an instance", async () => {
@@ -108,14 +96,12 @@ test("weir watch --all reconnects after the control plane restarts", async () =>
   const listen = await freeAddress();
   const args = ["server", "--listen", listen, "--admin", "127.0.0.1:0", ...state];
   const first = new WeirProcess(args);
-  started.push(first);
   await first.line(/gRPC API/);
   const watching = start("watch", "--all", "--server", listen);
   await watching.line(/watching/);
   await first.end("SIGTERM");
   await watching.line(/connecting again/);
   const second = new WeirProcess(args);
-  started.push(second);
   await second.line(/gRPC API/);
   await watching.line(/watching(.|\n)*watching/);
 });
@@ -192,7 +178,6 @@ test.each(["server", "agent"])(
       env,
       cwd: directory,
     });
-    started.push(weir);
     expect(await weir.exited).toBe(0);
     expect(weir.stdout).toMatch(/^token +\(set, not shown\) +WEIR_TOKEN$/m);
     expect(weir.stdout).toMatch(/^admin +127\.0\.0\.1:2 +WEIR_ADMIN$/m);
@@ -205,7 +190,6 @@ test.each(["server", "agent"])(
 test("the installed command forwards signals and preserves exit codes", async () => {
   const script = fileURLToPath(new URL("../../../scripts/weir.mjs", import.meta.url));
   const weir = new WeirProcess(["server", ...ANY_PORT], { cwd: directory, script });
-  started.push(weir);
   await weir.line(/gRPC API/);
   expect(await weir.end("SIGTERM")).toBe(0);
   const failing = new WeirProcess(["drain", "orders"], { script });

@@ -1,17 +1,9 @@
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  realpathSync,
-  rmSync,
-  utimesSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdirSync, realpathSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { runProgramIn } from "../../support/programs/npm.ts";
 
 /** Tests which program `npx weir` runs, using a minimal checkout whose program prints "sources" or "built". */
@@ -21,7 +13,7 @@ const BUILT = "dist/apps/cli/main.js";
 let checkout: string;
 
 beforeEach(() => {
-  checkout = mkdtempSync(join(tmpdir(), "weir-command-"));
+  checkout = scratchFolder();
   for (const name of ["weir.mjs", "node-version.mjs", "program.mjs"]) {
     cpSync(repositoryFile(`scripts/${name}`), join(checkout, "scripts", name));
   }
@@ -31,8 +23,6 @@ beforeEach(() => {
   write("package-lock.json", "{}");
   write(SOURCE, 'const from: string = "sources";\nconsole.log(from);');
 });
-
-afterEach(() => rmSync(checkout, { recursive: true, force: true }));
 
 function write(path: string, text: string): void {
   mkdirSync(dirname(join(checkout, path)), { recursive: true });

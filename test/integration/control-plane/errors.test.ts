@@ -45,14 +45,6 @@ type Open = (
 
 const idle: Open = () => ({ message: () => undefined });
 
-function deferred(): { promise: Promise<void>; resolve: () => void } {
-  let resolve: () => void = () => undefined;
-  const promise = new Promise<void>((done) => {
-    resolve = done;
-  });
-  return { promise, resolve };
-}
-
 /** Starts a server with these handlers. Returns a client, and the unexpected errors that the server reported. */
 async function start(resolve: Resolve, open: Open = idle) {
   const unexpected: string[] = [];
@@ -124,7 +116,7 @@ test("a lone surrogate in an error message does not crash the process", async ()
 test("a handler receives the caller's address, and an abort signal on cancellation", async () => {
   let aborted: Promise<unknown> | undefined;
   let peer = "";
-  const started = deferred();
+  const started = Promise.withResolvers<void>();
   const { client } = await start((_request, { principal, signal }) => {
     peer = `${principal.name} ${principal.peer}`;
     aborted = once(signal, "abort");
@@ -234,7 +226,7 @@ test.each<{ what: string; act: (stream: OutgoingStream<WatchResponse>) => void }
   { what: "the server fails it", act: (stream) => stream.fail(new MeshError("DRAINING", "x")) },
   { what: "the client cancels it", act: () => undefined },
 ])("a stream listener's closed callback runs exactly once when $what", async ({ what, act }) => {
-  const closed = deferred();
+  const closed = Promise.withResolvers<void>();
   let count = 0;
   const { client } = await start(
     () => RESPONSE,

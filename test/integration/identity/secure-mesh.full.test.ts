@@ -1,9 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
 import { request } from "node:https";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/identity/certificates.ts";
 import { writeTokens } from "../../support/identity/secure-server.ts";
@@ -24,12 +23,9 @@ let server: WeirProcess;
 let address: string;
 let serverTokens: string;
 let clientFlags: readonly string[];
-const started: WeirProcess[] = [];
 
 function start(args: readonly string[], env: Record<string, string> = {}): WeirProcess {
-  const weir = new WeirProcess(args, { cwd: folder, env });
-  started.push(weir);
-  return weir;
+  return new WeirProcess(args, { cwd: folder, env });
 }
 
 /** Returns the flags that protect a process's own ports with mutual TLS and tokens. */
@@ -40,7 +36,7 @@ function ports(tokenFile: string): string[] {
 }
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "weir-secure-"));
+  folder = scratchFolder();
   ca = new TestCa(folder);
   serverTokens = writeTokens(join(folder, "server-tokens"), `ops:${SERVER_TOKEN}`);
   const security = ports(serverTokens);
@@ -53,15 +49,6 @@ beforeAll(async () => {
 beforeEach(() => {
   const { cert, key } = ca.issue({ commonName: "ops" });
   clientFlags = ["--server", address, "--ca", ca.path, "--cert", cert, "--key", key];
-});
-
-afterEach(async () => {
-  for (const weir of started.splice(0)) await weir.end("SIGKILL");
-});
-
-afterAll(async () => {
-  await server.end("SIGKILL");
-  await rm(folder, { recursive: true, force: true });
 });
 
 /** Sends one HTTPS request with a client certificate. */

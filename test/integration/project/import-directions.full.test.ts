@@ -1,8 +1,8 @@
-import { cp, mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { runCommand } from "../../support/programs/run-command.ts";
 
 /** A rule that never matches would go unnoticed, so each case adds one violating file to a small sample tree. */
@@ -32,12 +32,10 @@ const VALID_TREE: Record<string, string> = {
 let directory: string;
 
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), "weir-rules-"));
+  directory = scratchFolder();
   await cp(join(root, "tsconfig.json"), join(directory, "tsconfig.json"));
   await plant(VALID_TREE);
 });
-
-afterEach(() => rm(directory, { recursive: true, force: true }));
 
 async function plant(files: Record<string, string>): Promise<void> {
   for (const [path, text] of Object.entries(files)) {

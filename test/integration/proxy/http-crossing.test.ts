@@ -23,8 +23,7 @@ async function proxyTo(port: number, protocol: "http1" | "http2"): Promise<TestP
 
 /** Returns an HTTP/2 client that reaches an HTTP/1.1 service through a proxy. */
 async function newToOld(listener: RequestListener): Promise<Http2Client> {
-  const { port, stop } = await startServer(listener);
-  onTestFinished(stop);
+  const { port } = await startServer(listener);
   return new Http2Client(await proxyTo(port, "http1"));
 }
 
@@ -180,7 +179,6 @@ test("HTTP/1.1 to HTTP/2: trailers follow the body", async () => {
 
 test("a service registered with the wrong HTTP version causes an error that explains the mismatch", async () => {
   const old = await startServer(echoRequestAsJson);
-  onTestFinished(old.stop);
   const grpc = { method: "POST", headers: { "content-type": "application/grpc" } };
   const { headers } = await new Http2Client(await proxyTo(old.port, "http1")).ask(grpc);
   expect(headers["grpc-message"]).toContain("it speaks HTTP/1.1 on this port, and no HTTP/2");

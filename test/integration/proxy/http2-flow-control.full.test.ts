@@ -3,7 +3,7 @@ import { get, type IncomingMessage } from "node:http";
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import { connect, createServer } from "node:net";
 import { Readable } from "node:stream";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { DEFAULT_WINDOW } from "../../../src/proxy/http2/frames.ts";
 import {
   agentBudget,
@@ -123,8 +123,7 @@ test("the agent buffers at most one HTTP/2 window for an HTTP/1.1 client that st
 });
 
 test("the agent enlarges the HTTP/2 window for a high-latency upload, and frees the memory on cancellation", async () => {
-  const { port, stop } = await startServer(() => {});
-  onTestFinished(stop);
+  const { port } = await startServer(() => {});
   const link = await distant((await proxyTo(port, "http1")).port);
   const upload = new Http2Client({ url: `http://127.0.0.1:${link.port}` }).start({ method: "PUT" });
   upload.on("error", () => {});

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { buffer } from "node:stream/consumers";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { endpointAtPort, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
@@ -9,7 +9,6 @@ test("a late byte from the client does not cut off the last response of a connec
   // The body exceeds what the client's side buffers, but fits into the proxy's send buffer.
   const body = Buffer.alloc(400_000, "x");
   const server = await startServer((_request, response) => response.end(body));
-  onTestFinished(() => server.stop());
   const proxy = await startProxy([endpointAtPort("a", server.port)]);
   const client = connect(proxy.port, "127.0.0.1").pause();
   await once(client, "connect");

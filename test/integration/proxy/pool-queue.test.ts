@@ -23,7 +23,6 @@ async function aFullPool(settings: Partial<ServiceSettings>) {
     response.writeHead(200, { "content-length": 2 }).write("a");
     held.push(() => response.end("b"));
   });
-  onTestFinished(() => server.stop());
   const proxy = await startProxy([endpointAtPort("a", server.port)], {
     settings: { ...ONE_CONNECTION, ...settings },
   });
@@ -62,7 +61,6 @@ test.each([
 
 test("requests that time out in the pool's queue are not reported as connect failures", async () => {
   const server = await startServer(() => undefined);
-  onTestFinished(() => server.stop());
   const settings = { ...ONE_CONNECTION, maxConnectionsPerEndpoint: 4, requestTimeoutMs: 1_000 };
   const proxy = await startProxy([endpointAtPort("a", server.port)], { settings });
   const responses = await Promise.all(Array.from({ length: 40 }, () => sendRequestTo(proxy)));

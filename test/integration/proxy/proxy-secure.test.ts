@@ -32,7 +32,6 @@ const TOKENS = new TokenList([{ name: "app", token: TOKEN }]);
 /** Starts a proxy in front of one endpoint that echoes each request. */
 async function secureProxy(security: ListenerSecurity): Promise<TestProxy> {
   const backend = await startServer(echoRequestAsJson);
-  onTestFinished(() => backend.stop());
   return startProxy([endpointAtPort("orders-1", backend.port)], {
     listener: { security },
   });

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { createServer as createTlsServer } from "node:https";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { serveLocally } from "../../support/harness/local-server.ts";
 import { hasTool } from "../../support/harness/requirements.ts";
@@ -52,10 +52,9 @@ test.runIf(hasTool("curl"))(
 );
 
 test("a WebSocket goes through a tunnel", async () => {
-  const { server, port, stop } = await startServer((_request, response) => response.end());
+  const { server, port } = await startServer((_request, response) => response.end());
   const sockets = new WebSocketServer({ server });
   sockets.on("connection", (socket) => socket.on("message", (data) => socket.send(data)));
-  onTestFinished(stop);
   const proxy = await proxyToPorts([port]);
   const { socket } = await connectViaProxy(proxy.port, "orders.weir:80");
   const client = new WebSocket("ws://orders.weir/chat", { createConnection: () => socket });
@@ -184,8 +183,7 @@ test("an unused tunnel is closed at shutdown like an idle connection", async () 
 
 /** Starts a server that responds with `name`, and returns its port. */
 async function named(name: string): Promise<number> {
-  const { port, stop } = await startServer((_request, response) => response.end(name));
-  onTestFinished(stop);
+  const { port } = await startServer((_request, response) => response.end(name));
   return port;
 }
 

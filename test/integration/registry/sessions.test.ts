@@ -28,8 +28,7 @@ async function withSessions(
 }
 
 async function server(id: string): Promise<number> {
-  const { port, stop } = await startServer((_incoming, response) => response.end(id));
-  onTestFinished(stop);
+  const { port } = await startServer((_incoming, response) => response.end(id));
   return port;
 }
 
