@@ -40,7 +40,7 @@ x-nats: &nats
   build:
     context: packaging/compose/nats
     args:
-      NATS_IMAGE: ${NATS_IMAGE:-nats:2.15.3-alpine}
+      NATS_IMAGE: ${NATS_IMAGE:-nats:2.15.4-alpine}
   healthcheck:
     # Passes while the server follows a JetStream leader. The unqualified /healthz also fails for a
     # leftover consumer that no client uses: docs/tasks/nats.md.

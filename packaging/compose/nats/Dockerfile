@@ -1,5 +1,5 @@
 # The official NATS image, with a configuration, an ordinary user, and a state directory that this user can write.
-ARG NATS_IMAGE=nats:2.15.3-alpine
+ARG NATS_IMAGE=nats:2.15.4-alpine
 FROM ${NATS_IMAGE}
 # A new volume inherits the owner of this folder.
 RUN mkdir -p /data /etc/nats && chown 1000:1000 /data

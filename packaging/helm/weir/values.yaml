@@ -93,7 +93,7 @@ nats:
   # For the chart's NATS: a Secret with password, tls.crt, tls.key and ca.crt for *.NAME-nats.NAMESPACE.svc. If empty, a Job creates it.
   existingSecret: ""
   # The image must contain a shell, as the alpine variants do.
-  image: nats:2.15.3-alpine
+  image: nats:2.15.4-alpine
   # Syncs each write to disk; by default, NATS syncs only every two minutes. Leave empty for NATS before 2.10.
   syncInterval: always
   # 1, 3 or 5. To change it later, see "Change the number of NATS servers" in docs/tasks/nats.md.

@@ -41,7 +41,7 @@ image() {
 }
 {
   image weir:test node --disable-sigusr1 $main
-  image nats:2.15.3-alpine nats-server
+  image nats:2.15.4-alpine nats-server
   image pause:test sleep 99999999
   image idle:test sh -c 'trap exit TERM; sleep 99999999 & wait'
   image shop:test node /opt/weir/shop.ts
