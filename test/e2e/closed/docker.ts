@@ -9,9 +9,7 @@ const COMPOSE = `docker compose -f "${join(import.meta.dirname, "compose.yaml")}
 
 const WEIR = "docker compose -f weir-secure.yaml";
 
-const FETCH = `node -e 'fetch(process.argv[1], { signal: AbortSignal.timeout(1000 * process.argv[2]) }).finally(() => process.exit())'`;
-
-const WGET = "wget -q -Y off -T 30 -t 1 -O -";
+const WGET = "wget -q -Y off -t 1 -O -";
 
 const DELETE_RULES =
   "for family in inet bridge; do nft delete table $family weir_ports_docker || true; done";
@@ -91,7 +89,7 @@ export async function prepareDocker(): Promise<Site> {
     },
     arrived: async () =>
       JSON.parse(
-        await destination.run(`docker exec weir-closed-orders-1 ${WGET} 127.0.0.1:8080/arrived`),
+        await destination.run(`docker exec weir-closed-orders-1 ${WGET} -T 30 127.0.0.1:8080/arrived`),
       ),
     stopAgent: async (signal) =>
       void (await example.run(signal === "SIGKILL" ? `${WEIR} kill agent` : `${WEIR} stop agent`)),
@@ -120,7 +118,7 @@ export async function prepareDocker(): Promise<Site> {
     },
     async reachesNeighbour() {
       const address = await addressOf("weir-closed_default", "IPAddress", "outsider");
-      const call = destination.start(`docker exec weir-closed-web-1 ${WGET} ${address}:8080`);
+      const call = destination.start(`docker exec weir-closed-web-1 ${WGET} -T 30 ${address}:8080`);
       return (await call.exited) === 0;
     },
   };
@@ -132,6 +130,6 @@ function containerWay(caller: string, name: string, isPermitted: boolean, url: s
     name: `container ${caller}, ${name}`,
     isPermitted,
     command: (query) =>
-      `docker exec weir-closed-${caller}-1 ${FETCH} "http://${url}?${query}" ${timeoutSeconds(isPermitted)}`,
+      `docker exec weir-closed-${caller}-1 ${WGET} -T ${timeoutSeconds(isPermitted)} "http://${url}?${query}"`,
   };
 }
