@@ -186,7 +186,7 @@ export const CLUSTER_RULES: readonly DiagnosisRule[] = [
     id: "member-version-skew",
     severity: "warning",
     title: "Replicas run different versions or commits",
-    why: "Replicas that are one minor release apart work together during an upgrade. Some new features are unavailable until every replica is upgraded.",
+    why: "Replicas of 0.4.0 and newer work together during an upgrade. Some new features are unavailable until every replica is upgraded.",
     find: ofOthers((member, { server }) =>
       !isLive(member) ||
       server === undefined ||

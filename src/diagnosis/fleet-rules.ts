@@ -132,7 +132,7 @@ export const FLEET_RULES: readonly DiagnosisRule[] = [
     id: "version-skew",
     severity: "warning",
     title: "An agent or the weir command runs a different version or commit than the control plane",
-    why: "Versions within one minor release are compatible. Across minor releases, API methods may be missing and unknown fields are ignored.",
+    why: "Releases from 0.4.0 on work together during an upgrade. Until it is complete, API methods may be missing and unknown fields are ignored.",
     find: (facts) => {
       const { server, agents, cliVersion } = facts;
       if (server === undefined) return undefined;

@@ -78,6 +78,11 @@ export const AGENT_CAPABILITIES: readonly string[] = [
   ...AGENT_NAMES_OF_0_4,
 ];
 
+/** Whether the capabilities are those of Weir's own agent before 0.4.0, which ignores a Route that it cannot read. */
+export function isAgentTooOld(names: readonly string[]): boolean {
+  return names.includes("format-guard") && !names.includes("route-buffers");
+}
+
 /** The limit on stored capabilities, because a peer controls the list. It is far more than any release has. */
 const MAX_CAPABILITIES = 128;
 

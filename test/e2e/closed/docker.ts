@@ -89,7 +89,9 @@ export async function prepareDocker(): Promise<Site> {
     },
     arrived: async () =>
       JSON.parse(
-        await destination.run(`docker exec weir-closed-orders-1 ${WGET} -T 30 127.0.0.1:8080/arrived`),
+        await destination.run(
+          `docker exec weir-closed-orders-1 ${WGET} -T 30 127.0.0.1:8080/arrived`,
+        ),
       ),
     stopAgent: async (signal) =>
       void (await example.run(signal === "SIGKILL" ? `${WEIR} kill agent` : `${WEIR} stop agent`)),

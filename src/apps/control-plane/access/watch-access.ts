@@ -14,6 +14,7 @@ import type {
 } from "../../../discovery/watch-service.ts";
 import type { LimitDemand } from "../../../routing/core/limits/limit-spec.ts";
 import { checkBatchLimit } from "../../../shared/core/batch-limit.ts";
+import { isAgentTooOld } from "../../../shared/core/capabilities.ts";
 import { hash64 } from "../../../shared/core/hash.ts";
 import { isInstanceId, isName, type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
@@ -72,6 +73,11 @@ export class WatchAccess implements WatchService {
     if (runId !== "" && (runId.length > MAX_RUN_ID_LENGTH || !isInstanceId(runId))) {
       const description = `${quoteUntrusted(runId)} is not a run id: 1..${MAX_RUN_ID_LENGTH} of letters, digits and . _ : @ -`;
       throw invalidArgument([{ field: "hello.run_id", description }]);
+    }
+    if (isAgentTooOld(hello.capabilities ?? [])) {
+      const description =
+        "this agent could skip the guards of a Route; upgrade it to 0.4.0 or newer";
+      throw invalidArgument([{ field: "hello.capabilities", description }]);
     }
     const paths = hello.mirror ? parseMirrorTask(hello.mirror) : [];
     this.#guard.checkResources();

@@ -5,6 +5,7 @@ import { XdsTestClient } from "../../../../test/support/control-plane/xds-client
 import { aCaller, aSecuredControlPlane } from "../../../../test/support/identity/rights.ts";
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { newestVersion } from "../../../discovery/service-long-polls.ts";
+import { AGENT_CAPABILITIES } from "../../../shared/core/capabilities.ts";
 import { NO_LOCALITY } from "../../../shared/core/instance.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { ControlPlane } from "../start.ts";
@@ -216,4 +217,15 @@ test("in strict mode, a Consul client's instance expires if it was registered wi
       .endpoints()
       .map(({ id }) => id),
   ).toEqual(["new"]);
+});
+
+test("an agent of 0.3.0 gets no watch, because it would skip guards, but a third party's agent does", () => {
+  const { plane } = aSecuredControlPlane("permissive");
+  const hello = { agentId: "a", isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "" };
+  const sink = { send: () => true, heartbeat() {}, drain() {}, end() {} };
+  const open = (capabilities: readonly string[]) => () =>
+    plane.access.watches.open(aCaller("reader/a"), { ...hello, capabilities }, sink).closed(true);
+  expect(open(["format-guard", "routes", "route-guards"])).toThrow(/upgrade it to 0\.4\.0/);
+  for (const admitted of [AGENT_CAPABILITIES, ["resources", "routes"], []])
+    expect(open(admitted)).not.toThrow();
 });
