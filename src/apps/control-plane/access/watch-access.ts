@@ -65,20 +65,8 @@ export class WatchAccess implements WatchService {
   }
 
   open(caller: Principal, hello: Omit<WatchHello, "peer">, sink: WatchSink): WatchSession {
-    if (!isInstanceId(hello.agentId)) {
-      const description = `${quoteUntrusted(hello.agentId)} is not an agent id: 1..128 of letters, digits and . _ : @ -`;
-      throw invalidArgument([{ field: "hello.agent_id", description }]);
-    }
+    checkHello(hello);
     const { runId = "" } = hello;
-    if (runId !== "" && (runId.length > MAX_RUN_ID_LENGTH || !isInstanceId(runId))) {
-      const description = `${quoteUntrusted(runId)} is not a run id: 1..${MAX_RUN_ID_LENGTH} of letters, digits and . _ : @ -`;
-      throw invalidArgument([{ field: "hello.run_id", description }]);
-    }
-    if (isAgentTooOld(hello.capabilities ?? [])) {
-      const description =
-        "this agent could skip the guards of a Route; upgrade it to 0.4.0 or newer";
-      throw invalidArgument([{ field: "hello.capabilities", description }]);
-    }
     const paths = hello.mirror ? parseMirrorTask(hello.mirror) : [];
     this.#guard.checkResources();
     const profile = this.#guard.rights.rules?.profileOf(caller);
@@ -106,6 +94,23 @@ export class WatchAccess implements WatchService {
       ? this.#mirrors.connected(agentRunKey(hello.agentId, bound ? bound.runId : runId), allowed)
       : (isGoodbye) => this.#mirrors.removed(isGoodbye ? allowed : []);
     return watch;
+  }
+}
+
+/** @throws MeshError INVALID_ARGUMENT */
+function checkHello(hello: Omit<WatchHello, "peer">): void {
+  if (!isInstanceId(hello.agentId)) {
+    const description = `${quoteUntrusted(hello.agentId)} is not an agent id: 1..128 of letters, digits and . _ : @ -`;
+    throw invalidArgument([{ field: "hello.agent_id", description }]);
+  }
+  const { runId = "" } = hello;
+  if (runId !== "" && (runId.length > MAX_RUN_ID_LENGTH || !isInstanceId(runId))) {
+    const description = `${quoteUntrusted(runId)} is not a run id: 1..${MAX_RUN_ID_LENGTH} of letters, digits and . _ : @ -`;
+    throw invalidArgument([{ field: "hello.run_id", description }]);
+  }
+  if (isAgentTooOld(hello.capabilities ?? [])) {
+    const description = "this agent could skip the guards of a Route; upgrade it to 0.4.0 or newer";
+    throw invalidArgument([{ field: "hello.capabilities", description }]);
   }
 }
 
