@@ -6,7 +6,7 @@ const LINK_LOCAL_RANGE = "fe80::/10";
 
 /**
  * Returns what must be closed so that only the host reaches a container's ports. A container that does not run keeps its
- * host ports closed, because its application may listen before the agent learns of its start.
+ * host ports closed, because docker-proxy would otherwise accept a connection, and pass it on once the agent has seen the start.
  * @param taken the host ports that running containers use
  * @param meshRange the addresses that containers get on the mesh's own network
  */
