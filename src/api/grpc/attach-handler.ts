@@ -29,6 +29,7 @@ import { grpcCode } from "../../shared/grpc/status.ts";
 import type { Principal } from "../../shared/listener/authorizer.ts";
 import { msToDuration } from "../../shared/wire/duration.ts";
 import { healthFromWire } from "../../shared/wire/instance.ts";
+import { enumShape } from "../../shared/wire/shape.ts";
 import type { AttachSession, RegistryService } from "../registry-service.ts";
 import { leaseKeyFromWire, leaseKeysFromWire } from "./lease-keys.ts";
 import type { LazyAttachRequest } from "./registry-definition.ts";
@@ -107,7 +108,7 @@ class AttachStream implements AttachSink, StreamListener<LazyAttachRequest> {
       $case: "notice",
       value: {
         lease: { namespace, service, instanceId, registrationId },
-        kind: NOTICE[kind],
+        kind: NOTICE.write(kind),
         detail,
       },
     });
@@ -191,8 +192,4 @@ const REMOVED = {
   superseded: LeaseResult.LEASE_RESULT_SUPERSEDED,
 } as const;
 
-const NOTICE: Readonly<Record<SessionNoticeKind, NoticeCode>> = {
-  superseded: NoticeCode.NOTICE_KIND_SUPERSEDED,
-  reattach: NoticeCode.NOTICE_KIND_REATTACH,
-  evicted: NoticeCode.NOTICE_KIND_EVICTED,
-};
+const NOTICE = enumShape(NoticeCode, "NOTICE_KIND", undefined);

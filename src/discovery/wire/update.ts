@@ -23,6 +23,7 @@ import {
 import { defaultsToWire, uncheckedDefaults } from "../../shared/wire/instance.ts";
 import { safeIntegerFromWire } from "../../shared/wire/parts.ts";
 import { encodePosition, positionsFromWire } from "../../shared/wire/positions.ts";
+import { enumShape } from "../../shared/wire/shape.ts";
 import type {
   EndpointsUpdate,
   InFlightReport,
@@ -139,7 +140,7 @@ function endpointsHeadToWire(update: EndpointsUpdate): ResourceUpdate {
     type: ResourceType.RESOURCE_TYPE_ENDPOINTS,
     namespace: update.namespace,
     service: update.service,
-    kind: KIND_CODES[update.kind],
+    kind: KIND.write(update.kind),
     fromVersion: BigInt(update.fromVersion),
     version: BigInt(update.version),
     chunk: update.chunk,
@@ -155,13 +156,8 @@ function endpointsHeadToWire(update: EndpointsUpdate): ResourceUpdate {
   };
 }
 
-const KIND_CODES: Readonly<Record<UpdateKind, KindCode>> = {
-  pending: KindCode.UPDATE_KIND_PENDING,
-  resumed: KindCode.UPDATE_KIND_RESUMED,
-  delta: KindCode.UPDATE_KIND_DELTA,
-  snapshot: KindCode.UPDATE_KIND_SNAPSHOT,
-  absent: KindCode.UPDATE_KIND_ABSENT,
-};
+const KIND = enumShape(KindCode, "UPDATE_KIND", undefined);
+const TYPE = enumShape(ResourceType, "RESOURCE_TYPE", undefined);
 
 /**
  * Converts an update that an agent received. Endpoints are not validated; see `endpointFromWire`.
@@ -203,31 +199,15 @@ export function updateFromWire(message: ResourceUpdate): WatchUpdate {
 }
 
 function kindFromWire(code: KindCode): UpdateKind {
-  switch (code) {
-    case KindCode.UPDATE_KIND_PENDING:
-      return "pending";
-    case KindCode.UPDATE_KIND_RESUMED:
-      return "resumed";
-    case KindCode.UPDATE_KIND_DELTA:
-      return "delta";
-    case KindCode.UPDATE_KIND_SNAPSHOT:
-      return "snapshot";
-    case KindCode.UPDATE_KIND_ABSENT:
-      return "absent";
-    default:
-      throw unknownCode("kind", code);
-  }
+  const kind = KIND.read(code);
+  if (kind === undefined) throw unknownCode("kind", code);
+  return kind;
 }
 
 function resourceTypeFromWire(code: ResourceType): UpdateNonce["type"] {
-  switch (code) {
-    case ResourceType.RESOURCE_TYPE_SERVICE:
-      return "service";
-    case ResourceType.RESOURCE_TYPE_ENDPOINTS:
-      return "endpoints";
-    default:
-      throw unknownCode("type", code);
-  }
+  const type = TYPE.read(code);
+  if (type === undefined) throw unknownCode("type", code);
+  return type;
 }
 
 function unknownCode(field: string, code: number): MeshError {
@@ -237,10 +217,7 @@ function unknownCode(field: string, code: number): MeshError {
 
 function nonceToWire(nonce: UpdateNonce): NonceMessage {
   const { namespace, service, chunk } = nonce;
-  const type =
-    nonce.type === "service"
-      ? ResourceType.RESOURCE_TYPE_SERVICE
-      : ResourceType.RESOURCE_TYPE_ENDPOINTS;
+  const type = TYPE.write(nonce.type);
   return { type, namespace, service, version: BigInt(nonce.version), chunk };
 }
 

@@ -27,6 +27,7 @@ import { type ResourceKey, serviceOfResource } from "../../shared/core/resource.
 import { isRegistrationId } from "../../shared/core/validate-names.ts";
 import { malformedReplicationError, safeIntegerFromWire } from "../../shared/wire/parts.ts";
 import { pendingReasonFromWire, pendingReasonToWire } from "../../shared/wire/pending-reason.ts";
+import { enumShape } from "../../shared/wire/shape.ts";
 import type {
   ReplicaCall,
   ReplicaCallAnswer,
@@ -76,7 +77,7 @@ function askFromWire(call: CallMessage["call"]): ReplicaCallRequest {
 function answerToWire(answer: ReplicaCallAnswer): ReplyMessage["reply"] {
   switch (answer.kind) {
     case "renew": {
-      const outcomes = answer.outcomes.map((outcome) => OUTCOMES[outcome]);
+      const outcomes = answer.outcomes.map(OUTCOME.write);
       return { $case: "renew", value: { outcomes } };
     }
     case "pending":
@@ -182,24 +183,10 @@ function leaseFromWire(message: LeaseName | undefined): LeaseKey {
   };
 }
 
-const OUTCOMES: Readonly<Record<LeaseOutcome, OutcomeCode>> = {
-  done: OutcomeCode.LEASE_OUTCOME_DONE,
-  "not-found": OutcomeCode.LEASE_OUTCOME_NOT_FOUND,
-  superseded: OutcomeCode.LEASE_OUTCOME_SUPERSEDED,
-  "not-owner": OutcomeCode.LEASE_OUTCOME_NOT_OWNER,
-};
+const OUTCOME = enumShape(OutcomeCode, "LEASE_OUTCOME", undefined);
 
 function outcomeFromWire(code: OutcomeCode): LeaseOutcome {
-  switch (code) {
-    case OutcomeCode.LEASE_OUTCOME_DONE:
-      return "done";
-    case OutcomeCode.LEASE_OUTCOME_NOT_FOUND:
-      return "not-found";
-    case OutcomeCode.LEASE_OUTCOME_SUPERSEDED:
-      return "superseded";
-    case OutcomeCode.LEASE_OUTCOME_NOT_OWNER:
-      return "not-owner";
-    default:
-      throw malformedReplicationError("a lease has an unknown outcome");
-  }
+  const outcome = OUTCOME.read(code);
+  if (outcome === undefined) throw malformedReplicationError("a lease has an unknown outcome");
+  return outcome;
 }

@@ -7,7 +7,8 @@ import {
 import { BUCKET_COUNT } from "../../registry/core/table-digest.ts";
 import { MAX_VECTOR_ENTRIES, type OriginPosition } from "../../shared/core/version-vector.ts";
 import { malformedReplicationError, safeIntegerFromWire } from "../../shared/wire/parts.ts";
-import type { PullChunk, PullRequest, PullSelection, PullStatus } from "../core/messages.ts";
+import { enumShape } from "../../shared/wire/shape.ts";
+import type { PullChunk, PullRequest, PullSelection } from "../core/messages.ts";
 import { entryFromWire, entryToWire, originFromWire, originToWire } from "./state-entry.ts";
 
 export function requestToWire(request: PullRequest): RequestMessage {
@@ -91,7 +92,7 @@ export function chunkToWire(chunk: PullChunk): ChunkMessage {
   return {
     origin: originToWire(chunk.origin),
     session: BigInt(chunk.session),
-    status: STATUS_CODES[chunk.status],
+    status: STATUS.write(chunk.status),
     chunk: chunk.chunk,
     chunkCount: chunk.chunkCount,
     entries: chunk.entries.map(entryToWire),
@@ -106,7 +107,7 @@ export function chunkFromWire(message: ChunkMessage): PullChunk {
     type: "pull-chunk",
     origin: originFromWire(message.origin),
     session: safeIntegerFromWire(message.session, "session"),
-    status: statusFromWire(message.status),
+    status: STATUS.read(message.status),
     chunk: message.chunk,
     chunkCount: message.chunkCount,
     entries: message.entries.map(entryFromWire),
@@ -125,23 +126,5 @@ function knownFromWire({ origin, seq }: KnownMessage): OriginPosition {
   return { ...originFromWire(origin), sequence: safeIntegerFromWire(seq, "seq") };
 }
 
-const STATUS_CODES: Readonly<Record<PullStatus, StatusCode>> = {
-  ok: StatusCode.PULL_STATUS_OK,
-  "too-old": StatusCode.PULL_STATUS_TOO_OLD,
-  "other-epoch": StatusCode.PULL_STATUS_OTHER_EPOCH,
-  "unknown-session": StatusCode.PULL_STATUS_UNKNOWN_SESSION,
-};
-
 /** Maps an unknown status to `unknown-session`, which restarts the pull. */
-function statusFromWire(code: StatusCode): PullStatus {
-  switch (code) {
-    case StatusCode.PULL_STATUS_OK:
-      return "ok";
-    case StatusCode.PULL_STATUS_TOO_OLD:
-      return "too-old";
-    case StatusCode.PULL_STATUS_OTHER_EPOCH:
-      return "other-epoch";
-    default:
-      return "unknown-session";
-  }
-}
+const STATUS = enumShape(StatusCode, "PULL_STATUS", "unknown-session");

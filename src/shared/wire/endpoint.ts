@@ -5,13 +5,7 @@ import {
   RemovalReason as ReasonCode,
   EndpointState as StateCode,
 } from "../../gen/weir/v1/types.ts";
-import type {
-  ContentVersion,
-  Endpoint,
-  EndpointRemoval,
-  EndpointState,
-  RemovalReason,
-} from "../core/endpoint.ts";
+import type { ContentVersion, Endpoint, EndpointRemoval, RemovalReason } from "../core/endpoint.ts";
 import type { InstanceId, RegistrationId } from "../core/names.ts";
 import {
   addressFromWire,
@@ -24,6 +18,7 @@ import {
   portsToWire,
   safeIntegerFromWire,
 } from "./parts.ts";
+import { enumShape } from "./shape.ts";
 import { encodeShared } from "./shared-writer.ts";
 
 /**
@@ -106,30 +101,12 @@ function versionFromWire(numbers: readonly bigint[]): Pick<Endpoint, "contentVer
   return { contentVersion: parts.map((one) => Math.min(Number(one), Number.MAX_SAFE_INTEGER)) };
 }
 
-const STATE_CODES: Readonly<Record<EndpointState, StateCode>> = {
-  healthy: StateCode.ENDPOINT_STATE_HEALTHY,
-  unhealthy: StateCode.ENDPOINT_STATE_UNHEALTHY,
-  suspect: StateCode.ENDPOINT_STATE_SUSPECT,
-  draining: StateCode.ENDPOINT_STATE_DRAINING,
-};
-
-export function endpointStateToWire(state: EndpointState): StateCode {
-  return STATE_CODES[state];
-}
-
 /** Unknown states of newer servers become `unhealthy`, so that the endpoint is not picked. */
-export function endpointStateFromWire(code: StateCode): EndpointState {
-  switch (code) {
-    case StateCode.ENDPOINT_STATE_HEALTHY:
-      return "healthy";
-    case StateCode.ENDPOINT_STATE_SUSPECT:
-      return "suspect";
-    case StateCode.ENDPOINT_STATE_DRAINING:
-      return "draining";
-    default:
-      return "unhealthy";
-  }
-}
+export const { read: endpointStateFromWire, write: endpointStateToWire } = enumShape(
+  StateCode,
+  "ENDPOINT_STATE",
+  "unhealthy",
+);
 
 export function removalToWire({
   id,
@@ -159,27 +136,13 @@ export function removalFromWire({
   };
 }
 
-const REASON_CODES: Readonly<Record<RemovalReason, ReasonCode>> = {
-  deregistered: ReasonCode.REMOVAL_REASON_DEREGISTERED,
-  expired: ReasonCode.REMOVAL_REASON_EXPIRED,
-  superseded: ReasonCode.REMOVAL_REASON_SUPERSEDED,
-  evicted: ReasonCode.REMOVAL_REASON_EVICTED,
-};
+const REASON = enumShape(ReasonCode, "REMOVAL_REASON", "expired");
 
-export function removalReasonToWire(reason: RemovalReason): ReasonCode {
-  return REASON_CODES[reason];
-}
+export const removalReasonToWire: (reason: RemovalReason) => ReasonCode = REASON.write;
 
 /** Maps unknown reasons from newer servers to `expired`, the reason that least restricts the instance's return. */
 export function removalReasonFromWire(code: ReasonCode): RemovalReason {
-  switch (code) {
-    case ReasonCode.REMOVAL_REASON_DEREGISTERED:
-      return "deregistered";
-    case ReasonCode.REMOVAL_REASON_SUPERSEDED:
-      return "superseded";
-    case ReasonCode.REMOVAL_REASON_EVICTED:
-      return "evicted";
-    default:
-      return "expired";
-  }
+  const reason = REASON.read(code);
+  // Only clients of `WatchEndpoints` receive `filtered`.
+  return reason === "filtered" ? "expired" : reason;
 }

@@ -11,10 +11,10 @@ import {
   NO_LOCALITY,
   NO_METADATA,
   type Port,
-  type Protocol,
 } from "../core/instance.ts";
 import { MeshError } from "../core/mesh-error.ts";
 import { NO_ADDRESS } from "../core/validate-address.ts";
+import { enumShape } from "./shape.ts";
 
 /** A missing or unknown kind of address becomes `NO_ADDRESS`. */
 export function addressFromWire(message: AddressMessage | undefined): Address {
@@ -36,29 +36,11 @@ export function addressToWire({ kind, value }: Address): AddressMessage {
 }
 
 /** A missing or unknown protocol means HTTP/1.1. */
-export function protocolFromWire(code: ProtocolCode): Protocol {
-  switch (code) {
-    case ProtocolCode.PROTOCOL_HTTP2:
-      return "http2";
-    case ProtocolCode.PROTOCOL_GRPC:
-      return "grpc";
-    case ProtocolCode.PROTOCOL_TCP:
-      return "tcp";
-    default:
-      return "http1";
-  }
-}
-
-const PROTOCOL_CODES: Readonly<Record<Protocol, ProtocolCode>> = {
-  http1: ProtocolCode.PROTOCOL_HTTP1,
-  http2: ProtocolCode.PROTOCOL_HTTP2,
-  grpc: ProtocolCode.PROTOCOL_GRPC,
-  tcp: ProtocolCode.PROTOCOL_TCP,
-};
-
-export function protocolToWire(protocol: Protocol): ProtocolCode {
-  return PROTOCOL_CODES[protocol];
-}
+export const { read: protocolFromWire, write: protocolToWire } = enumShape(
+  ProtocolCode,
+  "PROTOCOL",
+  "http1",
+);
 
 const DEFAULT_PORT_NAME = "http";
 

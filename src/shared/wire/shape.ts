@@ -183,8 +183,10 @@ export function enumShape<
       .slice(prefix.length + 1)
       .toLowerCase()
       .replaceAll("_", "-");
-  const words = new Map(known.map(([key, code]) => [code, wordOf(key)]));
-  const byWord = new Map<unknown, number>(known.map(([key, code]) => [wordOf(key), code]));
+  // V8 interns property names. Hot paths compare these words with literals, which is then a comparison of pointers.
+  const pairs = Object.entries(Object.fromEntries(known.map(([key, code]) => [wordOf(key), code])));
+  const words = new Map(pairs.map(([word, code]) => [code, word]));
+  const byWord = new Map<unknown, number>(pairs);
   return convert(
     (code) => (words.get(code) ?? fallback) as Word<keyof Codes, Prefix> | Fallback,
     (word) => (byWord.get(word) ?? 0) as Codes[keyof Codes],
