@@ -105,10 +105,7 @@ export class ClusterWait {
           check();
         });
       };
-      this.#checks.set(
-        inquiry.service,
-        (this.#checks.get(inquiry.service) ?? new Set<() => void>()).add(check),
-      );
+      this.#checks.getOrInsert(inquiry.service, new Set()).add(check);
       signal.addEventListener("abort", check);
       recheck();
       check();

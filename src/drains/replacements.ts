@@ -74,12 +74,7 @@ export class Replacements {
     const isAllowed = this.#options.allowedEndpoints(view);
     const known = this.#findings.get(own);
     const isCurrent = known?.version === version && known.isAllowed === isAllowed;
-    if (
-      isCurrent &&
-      known.places.size === places.size &&
-      [...places].every((one) => known.places.has(one))
-    )
-      return known;
+    if (isCurrent && known.places.symmetricDifference(places).size === 0) return known;
     const isReached = reachedInsteadOf(own, [...places]);
     // An endpoint that agents may not call has only callers to which the restriction does not apply.
     const fits: EndpointFilter = (one) =>

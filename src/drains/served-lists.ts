@@ -223,11 +223,9 @@ export class ServedLists implements DrainCondition, Follower {
     const { discovery, clock } = this.#options;
     const view = discovery.find(target as ServiceKey);
     if (view === undefined && target.includes("/")) return;
-    const histories =
-      (view ? this.#ofService.get(view) : this.#ofNamespace.get(target)) ??
-      new Map<ReaderKind, ListHistory>();
-    if (view) this.#ofService.set(view, histories);
-    else this.#ofNamespace.set(target, histories);
+    const histories = view
+      ? this.#ofService.getOrInsertComputed(view, () => new Map())
+      : this.#ofNamespace.getOrInsertComputed(target, () => new Map());
     const history = histories.getOrInsertComputed(kind, () => new ListHistory());
     history.add(version, clock.nowMs(), this.#cacheMsOf(kind));
   }

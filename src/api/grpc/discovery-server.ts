@@ -11,11 +11,10 @@ import type {
   WatchSession,
 } from "../../discovery/watch-service.ts";
 import { simpleModeFromWire } from "../../discovery/wire/endpoint-list.ts";
-import { ackFromWire, inFlightFromWire, resumeTokenFromWire } from "../../discovery/wire/update.ts";
+import { ackFromWire, resumeTokenFromWire } from "../../discovery/wire/update.ts";
 import {
   DiscoveryServiceService,
   type ExplainRequest,
-  type InFlight,
   type ResolveRequest,
   ResolveResponse,
   type Subscribe,
@@ -219,7 +218,7 @@ export class WatchStream extends WatchWriter implements StreamListener<WatchRequ
     } else if (message.$case === "acknowledge") {
       session.acknowledge(message.value.acks.map(ackFromWire));
     } else if (message.$case === "inFlight") {
-      session.reportInFlight(message.value.endpoints.map(reportFrom));
+      session.reportInFlight(message.value.endpoints.map(withNamespace));
     } else if (message.$case === "applied") {
       const { version, busy } = message.value;
       const name = serviceNameFromWire(message.value, "applied.");
@@ -254,7 +253,6 @@ function requestsFrom(subscriptions: Subscribe["subscriptions"]): SubscriptionRe
   }));
 }
 
-function reportFrom(message: InFlight): InFlightReport {
-  const report = inFlightFromWire(message);
+function withNamespace(report: InFlightReport): InFlightReport {
   return report.namespace === "" ? { ...report, namespace: DEFAULT_NAMESPACE } : report;
 }

@@ -1,5 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
+import { asBuffer } from "../../discovery/wire/update.ts";
 
 /** The number of items encoded per event loop turn: about 10 ms of work. */
 const ITEMS_A_TURN = 1_000;
@@ -21,6 +22,5 @@ export async function encodeLongResponse<Item>(
     if (items.length > ITEMS_A_TURN && i % ITEMS_A_TURN === 0) await setImmediate();
     writer.tag(field, 2).bytes(encode(item));
   }
-  const bytes = writer.finish();
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return asBuffer(writer.finish());
 }

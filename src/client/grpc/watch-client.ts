@@ -1,10 +1,5 @@
 import { Client, status } from "@grpc/grpc-js";
-import {
-  ackToWire,
-  inFlightToWire,
-  resumeTokenToWire,
-  updateFromWire,
-} from "../../discovery/wire/update.ts";
+import { ackToWire, resumeTokenToWire, updateFromWire } from "../../discovery/wire/update.ts";
 import {
   DiscoveryServiceService,
   WatcherRole,
@@ -190,7 +185,7 @@ function watchStream(stream: StreamClient<WatchRequest>): WatchStream {
       stream.write({ message: { $case: "acknowledge", value: { acks: acks.map(ackToWire) } } });
     },
     reportInFlight(reports) {
-      const value = { endpoints: reports.map(inFlightToWire) };
+      const value = { endpoints: [...reports] };
       stream.write({ message: { $case: "inFlight", value } });
     },
     reportTraffic(traffic) {

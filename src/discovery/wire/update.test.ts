@@ -15,8 +15,6 @@ import {
   ackFromWire,
   ackToWire,
   encodeUpdate,
-  inFlightFromWire,
-  inFlightToWire,
   nonceFromWire,
   resumeTokenFromWire,
   resumeTokenToWire,
@@ -152,8 +150,6 @@ test("acknowledgements, in-flight reports and resume tokens round-trip through t
   } as const;
   expect(ackFromWire(ackToWire(ack))).toEqual(ack);
   expect(() => nonceFromWire(undefined)).toThrow(/without nonce/);
-  const report = { namespace: "n", service: "s", instanceId: "i", registrationId: "r", count: 3 };
-  expect(inFlightFromWire(inFlightToWire(report))).toEqual(report);
   const resume = {
     epoch: 1_700_000_000_000,
     version: 9,

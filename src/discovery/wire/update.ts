@@ -1,7 +1,6 @@
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import {
   Digest as DigestMessage,
-  type InFlight as InFlightMessage,
   UpdateKind as KindCode,
   type Nonce as NonceMessage,
   Removal as RemovalMessage,
@@ -26,7 +25,6 @@ import { encodePosition, positionsFromWire } from "../../shared/wire/positions.t
 import { enumShape } from "../../shared/wire/shape.ts";
 import type {
   EndpointsUpdate,
-  InFlightReport,
   ResourceAck,
   ResumeToken,
   ServiceUpdate,
@@ -56,8 +54,7 @@ export function encodeUpdate(update: WatchUpdate): Buffer {
     writeEndpoints(writer, update);
   }
   const body = writer.finish();
-  const bytes = writer.uint32(WATCH_RESPONSE_UPDATE).bytes(body).finish();
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return asBuffer(writer.uint32(WATCH_RESPONSE_UPDATE).bytes(body).finish());
 }
 
 function writeEndpoints(writer: BinaryWriter, update: EndpointsUpdate): void {
@@ -251,14 +248,6 @@ export function ackFromWire(message: ResourceAckMessage): ResourceAck {
   return { nonce: nonceFromWire(message.nonce), rejected, digestMismatch, held };
 }
 
-export function inFlightToWire(report: InFlightReport): InFlightMessage {
-  return { ...report };
-}
-
-export function inFlightFromWire(message: InFlightMessage): InFlightReport {
-  return { ...message };
-}
-
 export function resumeTokenToWire({ epoch, version, digest }: ResumeToken): ResumeTokenMessage {
   return { epoch: BigInt(epoch), version: BigInt(version), digest: { ...digest } };
 }
@@ -281,8 +270,7 @@ function digestFromWire(message: DigestMessage | undefined): EndpointSetDigest {
 
 /** Encodes each endpoint once, and each update once for all watchers. */
 export const updateEncoder: UpdateEncoder = {
-  // grpc-js requires Buffers, so the bytes are wrapped once here rather than for each watcher.
-  encode: (update) => asBuffer(encodeUpdate(update)),
+  encode: encodeUpdate,
   sizeOf: (endpoint) => encodeEndpoint(endpoint).length,
 };
 
