@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
-import { Instance as InstanceMessage } from "../../gen/weir/v1/types.ts";
+import { Instance as InstanceMessage, RemovalReason } from "../../gen/weir/v1/types.ts";
 import { NO_LOCALITY, NO_METADATA } from "../core/instance.ts";
 import { MeshError } from "../core/mesh-error.ts";
+import { endpointStateFromWire, removalReasonFromWire } from "./endpoint.ts";
 import { defaultsFromWire, defaultsToWire, instanceFromWire, instanceToWire } from "./instance.ts";
 
 /** A message with the required fields only. */
@@ -108,6 +109,12 @@ test("unknown protocol and health codes fall back to the defaults", () => {
   const instance = instanceFromWire(shortest({ ports, health: future }), "instance");
   expect(instance.ports[0]?.protocol).toBe("http1");
   expect(instance.health).toBe("healthy");
+});
+
+test("unknown states are unhealthy, and reasons that the registry lacks count as an expiry", () => {
+  expect(endpointStateFromWire(-1)).toBe("unhealthy");
+  expect(removalReasonFromWire(-1)).toBe("expired");
+  expect(removalReasonFromWire(RemovalReason.REMOVAL_REASON_FILTERED)).toBe("expired");
 });
 
 test("empty service defaults decode to undefined, and other defaults round-trip", () => {
