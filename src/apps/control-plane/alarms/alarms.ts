@@ -92,7 +92,6 @@ export class AlarmMonitor {
   #saved = "";
   #ownProblems: readonly AlarmProblem[] = [];
   #hasPolled = false;
-  #hasHeardIncidents = false;
   /** Whether the state file lists service problems, and must therefore be rewritten when they end. */
   #hasSavedProblems = false;
   isSending = false;
@@ -177,11 +176,11 @@ export class AlarmMonitor {
     const { clock, plane } = this.#options;
     const [nowMs, wallMs] = [clock.nowMs(), clock.wallMs()];
     this.#missing.poll(this.#collector.agents(), nowMs);
+    // A running peer has reported by the first poll, and knows whether a saved incident has ended in the meantime.
+    if (!this.#hasPolled && this.#heard.size === 0) this.#traffic.adopt(this.#incidents);
     for (const [replica, { atMs }] of this.#heard) {
       if (nowMs - atMs > HEARD_FOR_MS) this.#heard.delete(replica);
     }
-    // A running peer has reported by the first poll, and knows whether a saved incident has ended in the meantime.
-    if (!this.#hasPolled && !this.#hasHeardIncidents) this.#traffic.adopt(this.#incidents);
     const heard = [...this.#heard.values()].flatMap((one) => one.problems);
     const frozen = heard.filter(({ rule }) => rule === "expiry-frozen");
     const facts = this.#collector.facts(
@@ -248,7 +247,6 @@ export class AlarmMonitor {
   }: SharedAlarmState): void {
     const nowMs = this.#options.clock.nowMs();
     this.#heard.set(replica, { atMs: nowMs, problems });
-    this.#hasHeardIncidents ||= incidents !== undefined;
     this.#traffic.adopt(incidents ?? []);
     this.#traffic.adoptUnknownNames(unknownNames);
     this.#traffic.adoptEmptyServices(emptyServices);
@@ -311,7 +309,7 @@ export class AlarmMonitor {
       ...this.#missing.report(clock.nowMs()),
       ...(isTelling && { told: this.#told }),
     });
-    // Peers take an empty list as news that no incident is open, and a missing list as no news.
+    // Replicas of 0.4.0 take an empty list as news that no incident is open, and a missing list as no news.
     this.#topic.publish({ incidents: [], ...message });
   }
 }

@@ -183,9 +183,9 @@ test("a restarted server keeps the alarm of a rarely called service that has no 
 });
 
 test.each([
-  ["an older peer", {}, 1],
-  ["a peer that has seen the recovery", { incidents: [] }, 0],
-])("beside %s (%j), a restarted replica continues %i saved incidents", async (_, fields, count) => {
+  ["a silent peer", false, 1],
+  ["a peer that has seen the recovery", true, 0],
+])("beside %s (%j), a restarted replica continues %i saved incidents", async (_, speaks, count) => {
   const pair = new ReplicaPair();
   const { clock } = pair;
   const memory = new StateFiles(scratchFolder(), quietLog).document("alarms", ALARMS_FILE);
@@ -203,11 +203,8 @@ test.each([
   const options = { clock, log: quietLog, replicaId: "two", peers: pair.join("two") };
   const lists = { problems: [], missing: [], present: [], alarms: [] };
   await pair.pass(2_000);
-  new BroadcastTopic("alarms", alarmsSchema, options).publish({
-    replica: "two",
-    ...lists,
-    ...fields,
-  });
+  const topic = new BroadcastTopic("alarms", alarmsSchema, options);
+  if (speaks) topic.publish({ replica: "two", ...lists, incidents: [] });
   await pair.pass(10_000);
   expect(page().pending.filter(({ rule }) => rule === "service-errors")).toHaveLength(count);
 });
