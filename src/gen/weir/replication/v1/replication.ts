@@ -343,15 +343,12 @@ export interface PullRequest {
      */
     { $case: "bucketSums"; value: Buffer }
     | //
-    /**
-     * Requests the instances in some buckets whose states the requester lacks. This field is sent only to replicas with
-     * the capability `narrow-repair`.
-     */
+    /** Requests the instances in some buckets whose states the requester lacks. */
     { $case: "held"; value: HeldStates }
     | undefined;
   /**
    * Makes `bucket_sums` the first step of a comparison in two steps. The responder sends only the buckets that are empty
-   * at the requester, and names the others. This field is sent only to replicas with the capability `narrow-repair`.
+   * at the requester, and names the others.
    */
   narrowing: Narrowing | undefined;
 }
@@ -465,10 +462,7 @@ export interface PendingCall {
    * reconnected to it.
    */
   lostAgentIds: string[];
-  /**
-   * A resource to wait for instead of a drain, as `Kind/namespace/name`. This field is sent only to replicas with the
-   * capability `resources`.
-   */
+  /** A resource to wait for instead of a drain, as `Kind/namespace/name`. */
   resource: string;
   /** The revision of `resource` that agents must have. */
   resourceRevision: bigint;
