@@ -57,7 +57,7 @@ export const TCP_RULES: readonly DiagnosisRule[] = [
   },
 ];
 
-/** Whether callers appear to come from loopback. Older agents set no label and always connect from loopback. */
+/** Whether callers appear to come from loopback. An instance at the metadata limit may lack the label. */
 function seesLoopback({ instance }: InstanceFacts): boolean {
   const source = instance.metadata.get(SOURCE_ADDRESS_LABEL);
   if (source !== undefined) return source === SOURCE_LOOPBACK;

@@ -69,7 +69,7 @@ export function mergeTrust(former: MemberTrust, sent: MemberTrust, asked = forme
   if (sent.version <= former.version && !isReceipt && !addsRegions)
     return sent.version === former.version ? withUnstoredChanges(former, sent) : former;
   const regions = sent.regions?.filter(({ roots }) => roots !== "");
-  // Replicas of earlier releases send no receipt.
+  // A replica omits the receipt when it has no news.
   return { ...sent, ...(regions && { regions }), receipt: sent.receipt || former.receipt };
 }
 
