@@ -5,6 +5,7 @@ import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import type { AgentConfig } from "../../agent/config.ts";
 import type { HaproxySettings } from "../../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
+import type { Mirror } from "../../mirror/start.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT } from "../exit-code.ts";
 import { type FixedAgent, programFlagWarnings } from "../unused-flags/programs.ts";
@@ -290,12 +291,7 @@ async function loadableMirror(
   return toConfiguredProgram([], {}, async () => {
     const { runMirror } = await import("../../mirror/main.ts");
     const mirror = await runMirror(await withLoadedIdentity(config, withIdentity), version);
-    const running = { lines: mirrorBanner(config), stop: () => mirror.stop() };
-    if (!config.isRemoval) return running;
-    return {
-      ...running,
-      ended: mirror.removed().then((isDone) => (isDone ? EXIT.ok : EXIT.failed)),
-    };
+    return runningMirror(mirror, mirrorBanner(config), config.isRemoval);
   });
 }
 
@@ -306,13 +302,18 @@ async function loadableMigration(
   return toConfiguredProgram([], {}, async () => {
     const { runMigration } = await import("../../mirror/main.ts");
     const migration = await runMigration(await withLoadedIdentity(config, withIdentity), version);
-    const running = { lines: migrationBanner(config), stop: () => migration.stop() };
-    if (!config.isRemoval) return running;
-    return {
-      ...running,
-      ended: migration.removed().then((isDone) => (isDone ? EXIT.ok : EXIT.failed)),
-    };
+    return runningMirror(migration, migrationBanner(config), config.isRemoval);
   });
+}
+
+function runningMirror(
+  mirror: Pick<Mirror, "stop" | "removed">,
+  lines: string[],
+  isRemoval: boolean,
+) {
+  const running = { lines, stop: () => mirror.stop() };
+  if (!isRemoval) return running;
+  return { ...running, ended: mirror.removed().then((isDone) => (isDone ? EXIT.ok : EXIT.failed)) };
 }
 
 function toConfiguredProgram(

@@ -1,3 +1,4 @@
+import { promisify } from "node:util";
 import {
   type ClientOptions,
   type ClientUnaryCall,
@@ -91,13 +92,7 @@ export class EtcdClient {
     request: Request,
     metadata: Metadata,
   ): Promise<Response> {
-    return new Promise((resolve, reject) => {
-      const deadline = Date.now() + CALL_TIMEOUT_MS;
-      method(request, metadata, { deadline }, (error, response) => {
-        if (error === null) resolve(response);
-        else reject(error);
-      });
-    });
+    return promisify(method)(request, metadata, { deadline: Date.now() + CALL_TIMEOUT_MS });
   }
 
   close(): void {
