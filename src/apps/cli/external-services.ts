@@ -6,8 +6,11 @@ import {
 } from "../../discovery/core/external-view.ts";
 import type { Resource } from "../../gen/weir/v1/resource.ts";
 import { EXTERNAL_SERVICE_KIND } from "../../shared/core/external-service.ts";
-import { MeshError } from "../../shared/core/mesh-error.ts";
+import { ignoreMeshError } from "../../shared/core/mesh-error.ts";
 import { BACKEND_TLS_KIND } from "../../shared/core/mesh-tls.ts";
+
+/** Commands must still show registered services if the server lacks its resources. */
+const asUnknown = ignoreMeshError();
 
 interface ServiceName {
   readonly namespace: string;
@@ -72,10 +75,4 @@ function summarize(
   const resources = [{ kind: EXTERNAL_SERVICE_KIND, spec, revision: 0 }];
   if (backendTls) resources.push({ kind: BACKEND_TLS_KIND, spec: backendTls, revision: 0 });
   return summarizeExternal({ ...name, resources });
-}
-
-/** Commands must still show registered services if the server lacks its resources. */
-function asUnknown(error: unknown): undefined {
-  if (!(error instanceof MeshError)) throw error;
-  return undefined;
 }

@@ -2,7 +2,7 @@ import type { ControlPlaneApi } from "../../api/control-plane-api.ts";
 import { withFailover } from "../../client/failover.ts";
 import { consulNameToServiceName } from "../../shared/core/consul-names.ts";
 import { type Instance, NO_METADATA } from "../../shared/core/instance.ts";
-import { MeshError } from "../../shared/core/mesh-error.ts";
+import { ignoreMeshError, MeshError } from "../../shared/core/mesh-error.ts";
 import { MIRROR_KIND, type MirrorSpec, parseMirrorPath } from "../../shared/core/mirror-task.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { MigrationConfig, MirrorSettings } from "./config.ts";
@@ -202,13 +202,11 @@ async function instancesOf(
   namespace: string,
   service: string,
 ): Promise<readonly Instance[]> {
-  try {
-    const request = { namespace, service, metadata: NO_METADATA };
-    return (await api.registry.listInstances(request)).instances.map(({ instance }) => instance);
-  } catch (error) {
-    if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND") return [];
-    throw error;
-  }
+  const request = { namespace, service, metadata: NO_METADATA };
+  const listing = await api.registry
+    .listInstances(request)
+    .catch(ignoreMeshError("SERVICE_NOT_FOUND"));
+  return listing?.instances.map(({ instance }) => instance) ?? [];
 }
 
 function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorSettings {
@@ -244,12 +242,7 @@ function listOnce<Folder extends StoreFolder>(store: ListableRegistry, folders: 
   });
 }
 
-function isReachable(api: ControlPlaneApi): Promise<boolean> {
-  return api.admin.getStatus({}).then(() => true, falseIfUnreachable);
-}
-
-/** Returns false for an UNREACHABLE error, and rethrows any other error, such as a rejected token. */
-function falseIfUnreachable(error: unknown): false {
-  if (error instanceof MeshError && error.code === "UNREACHABLE") return false;
-  throw error;
+/** Rethrows any error but UNREACHABLE, such as a rejected token. */
+async function isReachable(api: ControlPlaneApi): Promise<boolean> {
+  return (await api.admin.getStatus({}).catch(ignoreMeshError("UNREACHABLE"))) !== undefined;
 }

@@ -75,6 +75,14 @@ export class MeshError extends Error {
   }
 }
 
+/** Returns a rejection handler that rethrows all but a `MeshError` with one of `codes`. Without codes, any code counts. */
+export function ignoreMeshError(...codes: MeshErrorCode[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!(error instanceof MeshError)) throw error;
+    if (codes.length > 0 && !codes.includes(error.code)) throw error;
+  };
+}
+
 /** Also recognizes an error of another realm. Under Jest, Node's own errors are not instances of `Error`. */
 export function isError(value: unknown): value is Error {
   return value instanceof Error || Object.prototype.toString.call(value) === "[object Error]";

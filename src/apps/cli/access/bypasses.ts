@@ -8,7 +8,7 @@ import { NAMESPACE_ACCESS_KIND } from "../../../identity/core/namespace-access.t
 import { hasGuards } from "../../../routing/core/guarded-route.ts";
 import { ROUTE_KIND, type RouteSpec } from "../../../routing/core/route-spec.ts";
 import { formatCountOf } from "../../../shared/core/counted.ts";
-import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { ignoreMeshError, MeshError } from "../../../shared/core/mesh-error.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import type { CliContext } from "../context.ts";
 import { printable } from "../table.ts";
@@ -92,12 +92,8 @@ async function servicesIn(
   { admin }: ControlPlaneApi,
   { namespace, service }: Scope,
 ): Promise<readonly ServiceCallers[]> {
-  try {
-    return (await admin.listCallers({ namespace, service })).services;
-  } catch (error) {
-    if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND") return [];
-    throw error;
-  }
+  const listing = admin.listCallers({ namespace, service });
+  return (await listing.catch(ignoreMeshError("SERVICE_NOT_FOUND")))?.services ?? [];
 }
 
 function isClosing({ bypasses }: ServiceCallers): boolean {

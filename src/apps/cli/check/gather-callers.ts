@@ -1,10 +1,13 @@
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
 import type { ReviewCallersResponse } from "../../../gen/weir/v1/route.ts";
-import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { ignoreMeshError } from "../../../shared/core/mesh-error.ts";
 
 /** The timeout for querying another replica. A running replica responds within milliseconds. */
 const OTHER_REPLICA_MS = 2_000;
+
+/** Other rules report replicas that are down or outdated. */
+const skipReplica = ignoreMeshError();
 
 /** Asks every replica which settings its own callers do not honour. */
 export async function gatherCallerSupport(
@@ -25,10 +28,4 @@ export async function gatherCallerSupport(
     differences: [...new Map(all.map((one) => [`${one.service} ${one.warning}`, one])).values()],
     isPartial: [own, ...others].some((response) => response?.truncated !== false),
   };
-}
-
-/** Other rules report replicas that are down or outdated. */
-function skipReplica(error: unknown): undefined {
-  if (!(error instanceof MeshError)) throw error;
-  return undefined;
 }

@@ -11,7 +11,7 @@ import { hasErrorCondition } from "../../../shared/core/error-condition.ts";
 import { isWildcard, portOf, withoutPort } from "../../../shared/core/host-port.ts";
 import { NO_METADATA } from "../../../shared/core/instance.ts";
 import { isThisMachine } from "../../../shared/core/loopback.ts";
-import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { ignoreMeshError, MeshError } from "../../../shared/core/mesh-error.ts";
 import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
 import type { CliContext } from "../context.ts";
 import { fetchExternalServices, withoutReplaced } from "../external-services.ts";
@@ -66,12 +66,12 @@ export async function gatherCheckFacts(
   probe: PortInspector,
   question: CheckScope,
 ): Promise<CheckFacts> {
-  const [plane, agent] = await Promise.all([
+  const [{ failure, ...plane }, agent] = await Promise.all([
     gatherControlPlane(context, question),
     gatherAgent(probe, question.agent.address, question.agent.isAsked),
   ]);
   const announced = agent.isAsked ? [] : await probe.announcedAgents();
-  const { server, failure } = plane;
+  const { server } = plane;
   const [target, adminPort, takenPorts, natsServers] = await Promise.all([
     gatherTarget(probe, question, failure),
     gatherAdminPort(probe, question, server),
@@ -79,26 +79,12 @@ export async function gatherCheckFacts(
     gatherNats(probe, question.natsMonitors, plane.cluster, question.target.address),
   ]);
   return {
+    ...plane,
     cliVersion: context.version,
     wallMs: context.clock.wallMs(),
     target,
-    clock: plane.clock,
-    server,
-    cluster: plane.cluster,
     natsServers,
     adminPort,
-    agents: plane.agents,
-    services: plane.services,
-    externalServices: plane.externalServices,
-    alarms: plane.alarms,
-    callers: plane.callers,
-    callerSupport: plane.callerSupport,
-    reported: plane.reported,
-    regions: plane.regions,
-    maintenance: plane.maintenance,
-    meshMode: plane.meshMode,
-    clonedReplicaIds: plane.clonedReplicaIds,
-    sharedHolders: plane.sharedHolders,
     agent,
     otherAgents: announced.filter((address) => address !== agent.address),
     takenPorts,
@@ -173,11 +159,8 @@ async function gatherRegions(
   api: ControlPlaneApi,
   namespace: string,
 ): Promise<CheckFacts["regions"]> {
-  const listing = await api.regions.listRegions({}).catch((error: unknown) => {
-    // Other rules report why the replica lacks its resources.
-    if (error instanceof MeshError && error.code === "NOT_SYNCED") return undefined;
-    throw error;
-  });
+  // Other rules report why the replica lacks its resources.
+  const listing = await api.regions.listRegions({}).catch(ignoreMeshError("NOT_SYNCED"));
   const isAsked = ({ service }: { readonly service: string }): boolean =>
     namespace === "" || service.startsWith(`${namespace}/`);
   return listing?.regions.map((region) => ({
@@ -193,10 +176,7 @@ async function gatherMaintenance(
   api: ControlPlaneApi,
   namespace: string,
 ): Promise<CheckFacts["maintenance"]> {
-  const listing = await api.maintenance.listMaintenance({}).catch((error: unknown) => {
-    if (error instanceof MeshError) return undefined;
-    throw error;
-  });
+  const listing = await api.maintenance.listMaintenance({}).catch(ignoreMeshError());
   return listing?.records.filter(
     ({ target }) => [namespace, target?.namespace].includes("") || target?.namespace === namespace,
   );
@@ -204,10 +184,7 @@ async function gatherMaintenance(
 
 /** Fetches the mesh's mode, and the ids that are used twice. Ignores errors, as a replica without a CA rejects the call. */
 async function gatherAuthority(api: ControlPlaneApi) {
-  const authority = await api.identity.getAuthority({}).catch((error: unknown) => {
-    if (error instanceof MeshError) return undefined;
-    throw error;
-  });
+  const authority = await api.identity.getAuthority({}).catch(ignoreMeshError());
   return {
     meshMode: authority?.trust && trustFromWire(authority.trust).mode,
     clonedReplicaIds: authority?.clonedReplicaIds,
@@ -237,12 +214,11 @@ async function gatherClock({ clock }: Context, api: ControlPlaneApi): Promise<Cl
 }
 
 async function gatherServices(api: ControlPlaneApi, namespace: string): Promise<ServiceFacts[]> {
-  const listing = api.registry.listServices({ namespace });
-  const { services: summaries } = await listing.catch((error: unknown) => {
-    // Not an error here, because the cluster rules report why the replica is not in sync.
-    if (error instanceof MeshError && error.code === "NOT_SYNCED") return { services: [] };
-    throw error;
-  });
+  // Not an error here, because the cluster rules report why the replica is not in sync.
+  const listing = await api.registry
+    .listServices({ namespace })
+    .catch(ignoreMeshError("NOT_SYNCED"));
+  const summaries = listing?.services ?? [];
   const worst = [...summaries].sort((a, b) => suspicion(b) - suspicion(a));
   const listed = new Map<ServiceSummary, ServiceFacts["instances"]>();
   const waiting = worst.slice(0, MAX_LISTED_SERVICES);
@@ -253,10 +229,7 @@ async function gatherServices(api: ControlPlaneApi, namespace: string): Promise<
   };
   await Promise.all(Array.from({ length: LISTS_AT_ONCE }, worker));
   // Other rules report an unreadable policy store, so its error must not abort the service checks.
-  const decided = await fetchOperatorPolicies(api, namespace).catch((error: unknown) => {
-    if (error instanceof MeshError) return undefined;
-    throw error;
-  });
+  const decided = await fetchOperatorPolicies(api, namespace).catch(ignoreMeshError());
   return summaries.map((summary) => ({
     ...summary,
     instances: listed.get(summary),
@@ -269,13 +242,9 @@ async function instancesOf(
   api: ControlPlaneApi,
   { namespace, name }: ServiceSummary,
 ): Promise<ServiceFacts["instances"]> {
-  try {
-    const request = { namespace, service: name, metadata: NO_METADATA };
-    return (await api.registry.listInstances(request)).instances;
-  } catch (error) {
-    if (error instanceof MeshError && error.code === "SERVICE_NOT_FOUND") return undefined;
-    throw error;
-  }
+  const request = { namespace, service: name, metadata: NO_METADATA };
+  const listing = api.registry.listInstances(request);
+  return listing.then(({ instances }) => instances, ignoreMeshError("SERVICE_NOT_FOUND"));
 }
 
 /** Returns a score that is higher for services that are more likely to have a fault. */

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
 import type { ExplainRouteResponse, RouteBackend, RouteStep } from "../../../gen/weir/v1/route.ts";
-import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { ignoreMeshError } from "../../../shared/core/mesh-error.ts";
 import { type Column, formatTable, printable } from "../table.ts";
 
 export interface ExplainRequestFlags {
@@ -43,14 +43,9 @@ export function fetchRouteExplanation(
   const { method = "", path = "", header, from: caller = "", client: clientAddress = "" } = options;
   const request = { ...name, method, path, headers: new Map(header), caller, clientAddress };
   const response = api.routes.explainRoute(request);
-  return hasRequestFlags(options) ? response : response.catch(ignoreUnavailableRoutes);
-}
-
-/** The endpoints can still be explained without routes. */
-function ignoreUnavailableRoutes(error: unknown): undefined {
-  const codes = ["SERVICE_NOT_FOUND", "PERMISSION_DENIED"];
-  if (error instanceof MeshError && codes.includes(error.code)) return undefined;
-  throw error;
+  if (hasRequestFlags(options)) return response;
+  // The endpoints can still be explained without routes.
+  return response.catch(ignoreMeshError("SERVICE_NOT_FOUND", "PERMISSION_DENIED"));
 }
 
 export function routeExplanationJson({ steps, ...rest }: ExplainRouteResponse): object {

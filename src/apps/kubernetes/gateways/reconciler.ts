@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { ControlPlaneApi } from "../../../api/control-plane-api.ts";
-import { MeshError } from "../../../shared/core/mesh-error.ts";
+import { ignoreMeshError, MeshError } from "../../../shared/core/mesh-error.ts";
 import type { KubernetesKind, KubernetesObject } from "../../../shared/kubernetes/core/object.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
 import { API_SERVER_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
@@ -129,11 +129,8 @@ export class GatewayReconciler {
     )
       return;
     const body = { metadata: { resourceVersion: metadata.resourceVersion }, status };
-    await this.#deps.kubernetes.patch(kind, metadata, body, "status").catch((error: unknown) => {
-      // The object has changed or was deleted; its watch event triggers another reconciliation.
-      const isOutdated =
-        error instanceof MeshError && ["ETAG_MISMATCH", "RESOURCE_NOT_FOUND"].includes(error.code);
-      if (!isOutdated) throw error;
-    });
+    // If the object has changed or was deleted, its watch event triggers another reconciliation.
+    const ignoreOutdated = ignoreMeshError("ETAG_MISMATCH", "RESOURCE_NOT_FOUND");
+    await this.#deps.kubernetes.patch(kind, metadata, body, "status").catch(ignoreOutdated);
   }
 }
