@@ -106,8 +106,10 @@ class Generator {
   }
 
   async #send(turn: number): Promise<void> {
-    const target = this.#targets[turn % this.#targets.length];
-    if (target === undefined || target.mode === "off") return;
+    // The other targets take over, so that the rate does not depend on how long a restart takes.
+    const targets = this.#targets.filter(({ mode }) => mode !== "off");
+    const target = targets[turn % targets.length];
+    if (target === undefined) return;
     const method = this.#isPost() ? "POST" : "GET";
     const path = this.#isSlow() ? SLOW_PATH : FAST_PATH;
     const startMs = Date.now();
