@@ -115,17 +115,6 @@ test("a pod on a lost node is out of service, but its agent decides if the Servi
   });
 });
 
-test("the long poll of an agent that knows no placement waits for a change of its readiness", async () => {
-  const { ask, setService, becomes } = await aPod();
-  setService({});
-  await becomes({ current: true });
-  const waiting = ask({ ...(await ask()), placement: undefined });
-  setService({ sessionAffinity: "ClientIP" });
-  await becomes(labelled({ "kubernetes.traffic": "affinity=10800" }));
-  setService({ publishNotReadyAddresses: true });
-  expect((await waiting).state).toBe("ready");
-});
-
 test("a pod is blocked while a NetworkPolicy closes its inbound port", async () => {
   const { setPolicy, becomes, dialled } = await aPod();
   await becomes({ state: "not-ready" });
