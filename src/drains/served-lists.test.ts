@@ -127,6 +127,21 @@ test.each([
   },
 );
 
+test.each([
+  ["stale=&wait=120000ms", ["a", "b"]],
+  ["dc=dc1&stale&index=0&wait=525s", ["a", "b"]],
+  ["passing=1&wait=120000ms", ["b"]],
+  ["wait=14000ms", ["b"]],
+])("only a scraper's discovery is passive by default: ?%s shows %j", async (query, ids) => {
+  const { plane, clock } = start();
+  const consul = Object.assign(new TestConsul(plane, clock), { caller });
+  await consul.get(`/v1/health/service/orders?${query}`);
+  expect((await drain(plane)).startsWith("safe")).toBe(ids.includes("a"));
+  expect((await consul.get(`/v1/health/service/orders?${query}`)).body).toMatchObject(
+    ids.map((ID) => ({ Service: { ID } })),
+  );
+});
+
 test("after a restart, a drain waits for readers of the offered APIs that have not come back yet", async () => {
   const store = new MemoryStore();
   const { clock } = start(["a", "b"], { store });

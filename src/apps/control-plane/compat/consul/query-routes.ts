@@ -45,6 +45,12 @@ import { parseBooleanParameter, QueryFilters } from "./query-filters.ts";
 /** An index is built again on demand, so the limit only bounds the memory. */
 const MAX_INDEXED_NAMESPACES = 256;
 
+/**
+ * The fixed waits of Prometheus' and vmagent's discovery, which need every instance. Prometheus has no user agent of its own.
+ * Sources: `watchTimeout` in Prometheus' discovery/consul, and `maxWaitTime` in VictoriaMetrics' lib/promscrape/discovery/consul.
+ */
+const SCRAPER_WAITS: ReadonlySet<string | null> = new Set(["120000ms", "525s"]);
+
 type List = (catalog: ServiceCatalog) => Promise<Buffer>;
 
 /** The catalog, health and status query routes. All support blocking, and give the same result at every replica. */
@@ -66,7 +72,10 @@ export function queryRoutes(
       const selection = new QueryFilters(request.query, options);
       const entries = selection.entries(entriesOf, entriesOf !== serviceCheckEntries);
       // A list of checks has no addresses.
-      const isCaller = entriesOf !== serviceCheckEntries && !registry.isPassive(readerOf(request));
+      const isCaller =
+        entriesOf !== serviceCheckEntries &&
+        !isScraper(request) &&
+        !registry.isPassive(readerOf(request));
       const reader = listReaderOf(request);
       const make = async (views: readonly ServiceView[]) => {
         const found = findByConsulName(views, name);
@@ -167,6 +176,10 @@ function toListedInstance(listed: ListedInstance): ConsulInstanceView {
 
 function readerOf(request: RegistryHttpRequest): ListReader {
   return { ...request, kind: Number(request.query.get("index")) > 0 ? "consul-watch" : "consul" };
+}
+
+function isScraper({ query, path }: RegistryHttpRequest): boolean {
+  return path[1] === "health" && SCRAPER_WAITS.has(query.get("wait")) && !query.has("passing");
 }
 
 async function whileReading(
