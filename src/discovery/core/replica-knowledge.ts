@@ -1,3 +1,9 @@
+/**
+ * Changes that have not arrived within this time are assumed lost with the replica that made them. The timeout restarts
+ * while any replica is unreachable.
+ */
+export const LOST_CHANGES_TIMEOUT_MS = 30_000;
+
 /** The state that changes only in steps, so that streams can be notified of each step. */
 export interface ReplicaPhase {
   /** Whether clients have had time to reconnect since startup. */

@@ -7,7 +7,8 @@ import {
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import type { ControlPlane } from "../../apps/control-plane/start.ts";
 import type { OriginPosition } from "../../shared/core/version-vector.ts";
-import { CATCH_UP_TIMEOUT_MS, LOST_CHANGES_TIMEOUT_MS } from "./deferred-subscriptions.ts";
+import { LOST_CHANGES_TIMEOUT_MS } from "../core/replica-knowledge.ts";
+import { CATCH_UP_TIMEOUT_MS } from "./deferred-subscriptions.ts";
 
 const SEEN: OriginPosition[] = [{ replicaId: "r2", epoch: 5, sequence: 9 }];
 

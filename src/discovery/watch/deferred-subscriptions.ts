@@ -5,12 +5,6 @@ import type { OriginPosition } from "../../shared/core/version-vector.ts";
 export const CATCH_UP_TIMEOUT_MS = 2_000;
 
 /**
- * Changes that have not arrived within this time are assumed lost with the replica that made them. The timeout restarts
- * while any replica is unreachable.
- */
-export const LOST_CHANGES_TIMEOUT_MS = 30_000;
-
-/**
  * Resolves with true once this replica has received all changes up to `seen`, or with false on timeout. Never rejects.
  * Does not wait for changes from a replica that this replica has forgotten.
  */

@@ -1,7 +1,7 @@
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { isBefore, type OriginPosition } from "../../shared/core/version-vector.ts";
 import type { ReplicaKnowledge } from "../core/replica-knowledge.ts";
-import { LOST_CHANGES_TIMEOUT_MS } from "./deferred-subscriptions.ts";
+import { LOST_CHANGES_TIMEOUT_MS } from "../core/replica-knowledge.ts";
 
 /** The maximum size of `#behindSinceMs`. Far more entries than can be in use at once. */
 const MAX_REMEMBERED = 1_000;

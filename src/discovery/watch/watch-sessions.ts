@@ -9,6 +9,7 @@ import { reportIntervalSeconds } from "../../telemetry/core/report-batcher.ts";
 import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
 import { agentRunKey } from "../core/drain-state/agent-run.ts";
 import type { ServiceAgent } from "../core/drain-state/drain-barrier.ts";
+import { LOST_CHANGES_TIMEOUT_MS } from "../core/replica-knowledge.ts";
 import type { ServiceView } from "../core/service-view.ts";
 import type { DiscoveryForFollowers, Follower } from "../follower.ts";
 import type { UpdateEncoder } from "../update-encoder.ts";
@@ -20,7 +21,6 @@ import { agentViewOf, countAgentsByState, disconnectedAgentView } from "./agent-
 import {
   CATCH_UP_TIMEOUT_MS,
   DeferredSubscriptions,
-  LOST_CHANGES_TIMEOUT_MS,
   type WaitForCatchUp,
 } from "./deferred-subscriptions.ts";
 import { type DisconnectedAgent, DisconnectedAgents } from "./lost-agents.ts";

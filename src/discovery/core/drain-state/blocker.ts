@@ -2,6 +2,7 @@
 
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { KUBERNETES_REGISTRY } from "../../../shared/core/mirror-task.ts";
+import { LOST_CHANGES_TIMEOUT_MS } from "../replica-knowledge.ts";
 import type { BusyReason } from "../update.ts";
 import { CALLS_END_WITHIN_MS } from "./applied-versions.ts";
 
@@ -23,9 +24,6 @@ export interface PendingAgent {
   /** Set if the wait ends by itself within this time. */
   readonly remainingMs?: number | undefined;
 }
-
-/** A replica serves an agent that is ahead of it after this time at the latest. Until then, the agent keeps its lists. */
-const CATCHES_UP_WITHIN_MS = 30_000;
 
 /** The protocols whose clients receive lists without confirming them. */
 export type ListProtocol = "DNS" | "Resolve" | "Consul" | "Eureka" | "Nacos";
@@ -79,7 +77,7 @@ export function toPendingAgent(blocker: Blocker): PendingAgent {
   if (blocker.cause === "agent-busy" && blocker.remainingMs)
     return { ...agent, remainingMs: blocker.remainingMs };
   if (blocker.cause === "agent-ahead-of-replica")
-    return { ...agent, remainingMs: CATCHES_UP_WITHIN_MS };
+    return { ...agent, remainingMs: LOST_CHANGES_TIMEOUT_MS };
   if (blocker.cause !== "list-cached") return agent;
   return { ...agent, remainingMs: Math.ceil(blocker.waitMs - blocker.agoMs) };
 }
