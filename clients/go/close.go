@@ -18,7 +18,7 @@ const (
 	drainTimeout = 20 * time.Second
 	// Covers the longest time for which a registry's clients cache a list by default.
 	listTimeout = 2 * time.Minute
-	// A drain outlasts the restart of a sole replica, but an outage must not use up the application's time to stop.
+	// Docker kills a container after 10 s, so an outage must not use up that time. Other drains wait for a restarting replica.
 	outageTimeout = 5 * time.Second
 )
 
@@ -79,7 +79,7 @@ func (r *Registration) drain(ctx context.Context, drains *connection) (isSafe bo
 			if failure.Reason != "UNAVAILABLE" {
 				unreachable, reachedAt = 0, time.Now()
 			}
-			if unreachable >= r.plane.attempts() && time.Since(reachedAt) >= outageTimeout {
+			if unreachable >= r.plane.attempts() && time.Since(reachedAt) >= outageTimeout && isStoppedByDocker() {
 				break
 			}
 			continue
@@ -111,12 +111,20 @@ func (r *Registration) drain(ctx context.Context, drains *connection) (isSafe bo
 
 // hasGracePeriod reports whether a grace period applies that the process cannot read, and that a longer drain could exceed.
 func hasGracePeriod() bool {
-	exists := func(path string) bool {
+	isMain := isInContainer() && (os.Getpid() == 1 || os.Getppid() == 1)
+	return isMain || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
+}
+
+// isStoppedByDocker reports whether neither systemd nor a kubelet supervises the container's process.
+func isStoppedByDocker() bool {
+	return isInContainer() && os.Getenv("INVOCATION_ID") == "" && os.Getenv("KUBERNETES_SERVICE_HOST") == ""
+}
+
+func isInContainer() bool {
+	return slices.ContainsFunc([]string{"/.dockerenv", "/run/.containerenv"}, func(path string) bool {
 		_, err := os.Stat(path)
 		return err == nil
-	}
-	isMain := (exists("/.dockerenv") || exists("/run/.containerenv")) && (os.Getpid() == 1 || os.Getppid() == 1)
-	return isMain || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
+	})
 }
 
 func (r *Registration) deregister(ctx context.Context, first int, everywhere bool) error {

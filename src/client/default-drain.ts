@@ -22,3 +22,8 @@ export function defaultListWaitMs(
     ? MAX_LIST_WAIT_MS
     : DEFAULT_DRAIN_DEADLINE_MS;
 }
+
+/** A person at a terminal has usually stopped the control plane too, and does not want to wait for its return. */
+export function defaultMaxOutageMs(): number | undefined {
+  return process.stderr.isTTY ? 3_000 : undefined;
+}

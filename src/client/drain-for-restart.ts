@@ -57,7 +57,6 @@ export async function drainForRestart(
 
   await announce();
   let report = await drainInstance(plane, local, { ...deps, listsUntilMs: undefined }, heldMs);
-  if (report === undefined && !plane.connection.isConnected) return undefined;
   if (report === undefined || !isDrainOver(report)) {
     // A stream or a slow request may need the whole budget, and held requests would time out meanwhile. The instance
     // therefore serves as a last resort again until shortly before it stops.

@@ -27,6 +27,7 @@ async function drained(
   status: RegistrationStatus = "registered",
   replicas: readonly string[] = [],
   listsUntilMs?: number,
+  outage: { untilMs: number; maxMs?: number; isRefused?: boolean } = { untilMs: 0 },
 ) {
   const clock = new FakeClock();
   const asked: string[] = [];
@@ -40,8 +41,8 @@ async function drained(
   const plane = {
     get connection() {
       return {
-        isConnected: true,
-        isRefused: false,
+        isConnected: clock.nowMs() >= outage.untilMs,
+        isRefused: outage.isRefused === true,
         address: `replica-${asked.length + 1}`,
         replicaId: "",
         problem: "",
@@ -65,11 +66,14 @@ async function drained(
     }) as ControlPlaneApi;
   if (local === undefined) throw new Error("the instance is wrong");
   let isOver = false;
-  const report = drainInstance(plane, local, { clock, openApi, listsUntilMs }, 5_000).finally(
-    () => {
-      isOver = true;
-    },
-  );
+  const report = drainInstance(
+    plane,
+    local,
+    { clock, openApi, listsUntilMs, maxOutageMs: outage.maxMs },
+    5_000,
+  ).finally(() => {
+    isOver = true;
+  });
   while (!isOver) {
     await new Promise((resolve) => setImmediate(resolve));
     clock.advance(50);
@@ -141,6 +145,20 @@ test.each([
   const { report } = await drained(answers, "registered", [], untilS * 1_000);
   expect(Math.floor((report?.waitedMs ?? 0) / 1_000)).toBe(endS);
 });
+
+test.each([
+  { what: "returns after 4 s", outage: { untilMs: 4_000 }, outcome: "safe", endS: 4 },
+  { what: "stays away", outage: { untilMs: Infinity }, endS: 5 },
+  { what: "stays away from a container", outage: { untilMs: Infinity }, untilS: 2, endS: 2 },
+  { what: "stays away from a terminal", outage: { untilMs: Infinity, maxMs: 3_000 }, endS: 3 },
+  { what: "refuses the agent", outage: { untilMs: Infinity, isRefused: true }, endS: 0 },
+])(
+  "a drain of 5 s whose control plane $what takes $endS s",
+  async ({ outage, outcome, untilS = 120, endS }) => {
+    const { report, waitedMs } = await drained([SAFE], "registered", [], untilS * 1_000, outage);
+    expect([report?.outcome, Math.floor(waitedMs / 1_000)]).toEqual([outcome, endS]);
+  },
+);
 
 test.each(["starting", "superseded", "evicted"] as const)(
   "no drain is requested for an instance that is %s",

@@ -14,8 +14,6 @@ const STEP_MS = 1_000;
 /** The deadline of the first drain call. It is short, as most drains are safe at once or never become safe by waiting. */
 const FIRST_STEP_MS = 100;
 
-/** How long to wait for a connection to another replica after the current replica is lost. */
-const RECONNECT_MS = 3_000;
 const RECONNECT_CHECK_MS = 100;
 
 export interface DrainContext {
@@ -33,7 +31,9 @@ export interface DrainApi {
 export interface DrainDependencies {
   readonly clock: Clock;
   readonly openApi: (address: string) => DrainApi;
-  /** The monotonic time until which the drain waits for clients with cached lists, before or after its deadline. */
+  /** How long the drain waits for a lost control plane. The default is the whole drain, because a replica may be restarting. */
+  readonly maxOutageMs?: number | undefined;
+  /** The monotonic time until which the drain waits for clients with cached lists or a lost control plane, before or after its deadline. */
   readonly listsUntilMs?: number | undefined;
   /** Called once if those clients keep the drain open beyond its deadline. */
   readonly onExtended?: (remainingMs: number) => void;
@@ -48,7 +48,7 @@ export interface DrainDependencies {
 export async function drainInstance(
   plane: DrainContext,
   local: LocalInstance,
-  { clock, openApi, listsUntilMs, onExtended }: DrainDependencies,
+  { clock, openApi, maxOutageMs = Infinity, listsUntilMs, onExtended }: DrainDependencies,
   budgetMs: number,
 ): Promise<DrainReport | undefined> {
   const deadlineMs = clock.nowMs() + budgetMs;
@@ -63,10 +63,20 @@ export async function drainInstance(
   };
   const others = new OtherReplicas(plane, openApi);
   for (let leftMs = budgetMs; leftMs > 0; leftMs = timeLeftMs()) {
-    const lease = leaseOf(plane, local);
-    if (lease === undefined || !(await isConnected(plane, clock, leftMs))) break;
+    const untilMs = clock.nowMs() + Math.min(leftMs, maxOutageMs);
+    const lease = await connectedLease(
+      plane,
+      local,
+      clock,
+      Math.min(untilMs, listsUntilMs ?? untilMs),
+    );
+    if (lease === undefined) break;
     const stepMs = report === undefined ? FIRST_STEP_MS : STEP_MS;
-    const answer = await ask(openApi(plane.connection.address), lease, Math.min(leftMs, stepMs));
+    const answer = await ask(
+      openApi(plane.connection.address),
+      lease,
+      Math.min(timeLeftMs(), stepMs),
+    );
     if (answer === "refused") break;
     others.tellIfNeeded(lease, answer);
     if (answer === "away") await pause(clock, RECONNECT_CHECK_MS);
@@ -142,12 +152,19 @@ function leaseOf(
   return { namespace, service, instanceId, registrationId: view.registrationId };
 }
 
-async function isConnected(plane: DrainContext, clock: Clock, leftMs: number): Promise<boolean> {
-  const endMs = clock.nowMs() + Math.min(leftMs, RECONNECT_MS);
-  while (!plane.connection.isConnected && clock.nowMs() < endMs) {
+/** Waits for a connection. @returns `undefined` if there is none in time, or the instance has left meanwhile. */
+async function connectedLease(
+  plane: DrainContext,
+  local: LocalInstance,
+  clock: Clock,
+  untilMs: number,
+): Promise<LeaseIdentifier | undefined> {
+  for (;;) {
+    const [lease, { isConnected, isRefused }] = [leaseOf(plane, local), plane.connection];
+    if (isConnected || lease === undefined) return lease;
+    if (isRefused || clock.nowMs() >= untilMs) return undefined;
     await pause(clock, RECONNECT_CHECK_MS);
   }
-  return plane.connection.isConnected;
 }
 
 /**

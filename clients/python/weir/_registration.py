@@ -17,7 +17,7 @@ from google.protobuf.duration_pb2 import Duration
 
 from weir._connection import Connection, open_identity
 from weir._control_plane import ControlPlane, RegistrationError, machine_tag, own_address
-from weir._drain_times import DRAIN_SECONDS, LIST_SECONDS, limit_in_container
+from weir._drain_times import DRAIN_SECONDS, LIST_SECONDS, limit_in_container, max_outage_seconds
 from weir._modes import warn_if_in_server, warn_of_no_drain
 from weir._startup import REFUSALS, Startup, current_startup
 from weir.v1 import registry_pb2 as api
@@ -31,8 +31,6 @@ _log = logging.getLogger("weir")
 _CALL_SECONDS = 3.0
 _NEXT_REPLICA_SECONDS = 0.05
 _SUPERSEDED_RETRY_SECONDS = 5.0
-# A drain outlasts the restart of a sole replica, but an outage must not use up the application's time to stop.
-_OUTAGE_SECONDS = 5.0
 
 
 def register(
@@ -328,7 +326,7 @@ class Registration:
                     unreachable += 1
                     if error.reason != "UNAVAILABLE":
                         unreachable, reached_at = 0, time.monotonic()
-                    if unreachable >= self._attempts and time.monotonic() - reached_at >= _OUTAGE_SECONDS:
+                    if unreachable >= self._attempts and time.monotonic() - reached_at >= max_outage_seconds():
                         break
                     time.sleep(0.1)
                     continue

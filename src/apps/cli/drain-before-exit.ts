@@ -1,6 +1,10 @@
 import type { ControlPlaneAccessSettings } from "../../client/control-plane-access.ts";
 import type { ControlPlaneClient } from "../../client/control-plane-client.ts";
-import { DEFAULT_DRAIN_DEADLINE_MS, defaultListWaitMs } from "../../client/default-drain.ts";
+import {
+  DEFAULT_DRAIN_DEADLINE_MS,
+  defaultListWaitMs,
+  defaultMaxOutageMs,
+} from "../../client/default-drain.ts";
 import {
   type DrainApi,
   type DrainContext,
@@ -59,7 +63,7 @@ export async function drainBeforeExit(
   const listsUntilMs = clock.nowMs() + (givenMs ?? defaultListWaitMs(context.env));
   const onExtended = (ms: number): void =>
     terminal.say(`waiting another ${formatDuration(ms)} for clients with cached lists`);
-  const deps = { clock, openApi, listsUntilMs, onExtended };
+  const deps = { clock, openApi, maxOutageMs: defaultMaxOutageMs(), listsUntilMs, onExtended };
   const report = await drainInstance(plane, local, deps, deadlineMs);
   if (isRemoved() || (report !== undefined && isDrainOver(report))) return;
   const blockers = report?.pending.map(({ agentId, detail }) => `${agentId}: ${detail}`);

@@ -2,7 +2,7 @@ import "./node-version.ts";
 import type { Server } from "node:http";
 import { hostname } from "node:os";
 import { callerServices } from "../../client/caller-services.ts";
-import { defaultListWaitMs } from "../../client/default-drain.ts";
+import { defaultListWaitMs, defaultMaxOutageMs } from "../../client/default-drain.ts";
 import { openEndpointFile } from "../../client/endpoint-file/endpoint-file.ts";
 import type { AgentSnapshotStore } from "../../client/last-known-good.ts";
 import { proberByKind } from "../../client/prober-by-kind.ts";
@@ -151,6 +151,7 @@ function meshDependencies(
     killTimeoutMs: pm2KillTimeoutMs(process.env),
     // An application often runs below npm or a cluster's primary. systemd sets this variable for the processes that it stops.
     listWaitMs: defaultListWaitMs(process.env, isInContainer() && !process.env["INVOCATION_ID"]),
+    maxOutageMs: defaultMaxOutageMs(),
     release: joined?.stop,
     servedPorts,
     stopSignal: () => waitForStopSignal(["SIGINT", "SIGTERM"]),

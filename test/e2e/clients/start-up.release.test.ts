@@ -2,8 +2,10 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { idAndHolderOf, readIdentity } from "../../../src/identity/member/identity-folder.ts";
+import { isInContainer } from "../../../src/shared/process/container-main.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { skipWithout } from "../../support/harness/requirements.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
@@ -74,13 +76,40 @@ test("the packages catch up with a missed CA rotation, keep renewing in the stor
   await Promise.all(checks);
 });
 
-test("the packages give up a drain when no replica accepts connections", async (context) => {
+test("no client stops while its only replica restarts", async (context) => {
+  await installProgramsOrSkip(context, buildRegistrationClients);
+  const replica = await startReplicaIn(scratchFolder());
+  const { registry } = await registerEndpoint(replica.address, "stays", 1);
+  const query = { namespace: "default", service: "orders", metadata: new Map() };
+  const programs = (await buildRegistrationClients()).map(({ name, command }, i) => {
+    const args = command({ ...query, id: name, port: 3 + i }, replica.address);
+    return new RunningProcess("env", ["INVOCATION_ID=1", ...args], {});
+  });
+  await waitUntil(async () =>
+    expect((await registry.listInstances(query)).instances).toHaveLength(programs.length + 1),
+  );
+  await replica.stop();
+  const ends = programs.map((program) => program.end().then(() => program.stderr));
+  expect(await Promise.race([...ends, setTimeout(7_000, "all still serve")])).toBe(
+    "all still serve",
+  );
+  await replica.start();
+  await Promise.all(ends);
+});
+
+test("in Docker, the packages give up a drain when no replica accepts connections", async (context) => {
+  context.skip(!isInContainer(), "this is not a container");
   await installProgramsOrSkip(context, buildPackageClients);
   const replica = await startReplicaIn(scratchFolder());
   const port = await freePort();
   const services = (await buildPackageClients()).map(({ name, command }) => {
     const instance = { namespace: "default", service: name, id: "own", port };
-    return new RunningProcess("env", ["DRAIN_SECONDS=3600", ...command(instance, replica.address)]);
+    return new RunningProcess("env", [
+      "-u",
+      "INVOCATION_ID",
+      "DRAIN_SECONDS=3600",
+      ...command(instance, replica.address),
+    ]);
   });
   for (const service of services) await service.line(/^registered$/m);
   await replica.stop();

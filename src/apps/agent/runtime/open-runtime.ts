@@ -3,7 +3,7 @@
 import { AGENT_SERVICES } from "../../../api/agent-services.ts";
 import type { PartialApi } from "../../../api/control-plane-api.ts";
 import type { StreamDependencies } from "../../../client/client-dependencies.ts";
-import { defaultListWaitMs } from "../../../client/default-drain.ts";
+import { defaultListWaitMs, defaultMaxOutageMs } from "../../../client/default-drain.ts";
 import { createDependenciesWithApi } from "../../../client/dependencies-with-api.ts";
 import { openEndpointFile } from "../../../client/endpoint-file/endpoint-file.ts";
 import { connectServices } from "../../../client/grpc/partial-api-client.ts";
@@ -214,6 +214,7 @@ export async function openProxy(
     placeInstance: async (local) =>
       withInboundAddress(await withApplicationStart(local, traits.isInPod === true), surroundings),
     listWaitMs: defaultListWaitMs(process.env),
+    maxOutageMs: defaultMaxOutageMs(),
     isRestarting: runtime.isRestarting,
     hasPredecessor: async (addresses) =>
       runtime.cache.hasPredecessor() ||
