@@ -86,7 +86,10 @@ test("no client stops while its only replica restarts", async (context) => {
     return new RunningProcess("env", ["INVOCATION_ID=1", ...args], {});
   });
   await waitUntil(async () =>
-    expect((await registry.listInstances(query)).instances).toHaveLength(programs.length + 1),
+    expect(
+      (await registry.listInstances(query)).instances,
+      programs.map(({ stderr }) => stderr).join("\n"),
+    ).toHaveLength(programs.length + 1),
   );
   await replica.stop();
   const ends = programs.map((program) => program.end().then(() => program.stderr));

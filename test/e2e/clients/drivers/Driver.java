@@ -6,7 +6,7 @@ import java.util.Scanner;
 
 /** See library.ts. */
 public final class Driver {
-    public static void main(String[] args) {
+    public static void main(String[] args) throws InterruptedException {
         Registration registration = new Registration(
             List.of(System.getenv("WEIR_CONTROL_PLANE").split(",")),
             address -> Grpc.newChannelBuilder(address, InsecureChannelCredentials.create()),
@@ -24,5 +24,7 @@ public final class Driver {
         for (Scanner lines = new Scanner(System.in); lines.hasNextLine(); ) {
             registration.setHealthy(lines.nextLine().equals("healthy"));
         }
+        // The end of the input must not stop the instance, because a test may give the driver no input.
+        Thread.currentThread().join();
     }
 }
