@@ -38,6 +38,7 @@ import { runHaproxyTest } from "./haproxy/haproxy.ts";
 import { FULL_SCALE, type RunOutcome, type RunScale, SMALL_SCALE } from "./harness/scale.ts";
 import { runIdentityClients } from "./identity/identity-clients.ts";
 import { runRotateScenario } from "./identity/rotate.ts";
+import { runIncidents } from "./incidents/incidents.ts";
 import { runLibraryScenario } from "./library/library.ts";
 import { runRateLimitScenario } from "./limits/rate-limit.ts";
 import { runMaintenanceTest } from "./maintenance/maintenance.ts";
@@ -108,6 +109,7 @@ const RUNS: Readonly<
   haproxy: runHaproxyTest,
   dashboard: runDashboardTest,
   alarms: runAlarmsTest,
+  incidents: runIncidents,
   "small-fleet": runSmallFleetTest,
   failover: runFailoverTest,
   clients: runClientContractTest,

@@ -29,4 +29,6 @@ testRun("e2e application", [
   ...programs("nft", "go", "mvn", "micromamba", "python3", "chromium"),
 ]);
 
+testRun(`e2e incidents --seed ${PROPERTY_SEED}`, [...HOSTS, ...programs("nft", "iptables")]);
+
 testRun(`e2e regions-upgrade --seed ${PROPERTY_SEED}`, [...HOSTS, ...programs("python3", "git")]);

@@ -41,7 +41,7 @@ export interface RunScale {
   readonly dashboard: DashboardScale;
   /** With `isSmall`, the `alarms` run injects one fault instead of twelve. */
   readonly alarms: { readonly isSmall: boolean };
-  /** The `regions` run shares the seed. With `isSmall`, the `nemesis` run injects a few fixed faults instead. */
+  /** The `regions` and `incidents` runs share the seed. With `isSmall`, the `nemesis` run injects a few fixed faults instead. */
   readonly nemesis: {
     readonly seed: number;
     readonly isSmall: boolean;
@@ -55,7 +55,10 @@ export interface RunScale {
   readonly only?: string | undefined;
   /** Whether the `compose` run leaves its containers running. */
   readonly keepsContainers?: boolean;
-  /** Options of the `upgrade` run. `checkout` is used instead of the previous release from the git history. */
+  /**
+   * Options of the `upgrade` run. `checkout` is used instead of the previous release from the git history. The `incidents` run
+   * measures its build instead of the current sources.
+   */
   readonly upgrade?: { readonly checkout: string | undefined; readonly agentsFirst: boolean };
 }
 
