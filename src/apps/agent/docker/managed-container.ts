@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
-import type { OpenRequest } from "../../../proxy/request/inbound-path.ts";
+import type { OpenRequest } from "../../../proxy/request/inbound-request.ts";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { DockerProblem } from "../../../shared/core/status-report.ts";
 import type { Log } from "../../../shared/log/log.ts";

@@ -3,7 +3,7 @@ import type { LeaseIdentifier } from "../../../client/attach-source.ts";
 import type { PortBlocker } from "../../../proxy/direct-access.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import { ProxyListener } from "../../../proxy/relay/proxy-listener.ts";
-import type { OpenRequest } from "../../../proxy/request/inbound-path.ts";
+import type { OpenRequest } from "../../../proxy/request/inbound-request.ts";
 import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
 import type { CallDestination } from "../../../routing/core/port-choice.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
