@@ -114,6 +114,11 @@ test.each([
   expect(asked).toEqual(["p1 at replica-1", "p1 at replica-2"].slice(0, calls));
 });
 
+test("a last instance leaves soon after its callers have let go, even if the first call was too short", async () => {
+  const answers = [waitsFor("not-acknowledged", "last-endpoint"), waitsFor("last-endpoint")];
+  expect((await drained(answers)).report?.waitedMs).toBeLessThan(400);
+});
+
 test("a drain that times out reports which agents still use the instance", async () => {
   const { report } = await drained([]);
   expect(report?.pending).toMatchObject([{ reason: "in-flight" }]);

@@ -9,10 +9,7 @@ import type { LocalInstance } from "./local-instance.ts";
 import type { RegistrationView } from "./local-registration.ts";
 
 /** The deadline of one drain call. It is short, so that the client can stop early when waiting no longer helps. */
-const STEP_MS = 1_000;
-
-/** The deadline of the first drain call. It is short, as most drains are safe at once or never become safe by waiting. */
-const FIRST_STEP_MS = 100;
+const STEP = { minMs: 100, maxMs: 1_000, shareOfWait: 0.25 };
 
 const RECONNECT_CHECK_MS = 100;
 
@@ -51,11 +48,12 @@ export async function drainInstance(
   { clock, openApi, maxOutageMs = Infinity, listsUntilMs, onExtended }: DrainDependencies,
   budgetMs: number,
 ): Promise<DrainReport | undefined> {
-  const deadlineMs = clock.nowMs() + budgetMs;
+  const startMs = clock.nowMs();
+  const waitedMs = (): number => clock.nowMs() - startMs;
   let report: DrainReport | undefined;
   let isExtended = false;
   const timeLeftMs = (): number => {
-    const [leftMs, cachedMs] = [deadlineMs - clock.nowMs(), cachedForMs(report?.pending ?? [])];
+    const [leftMs, cachedMs] = [budgetMs - waitedMs(), cachedForMs(report?.pending ?? [])];
     if (leftMs > 0 || cachedMs === 0 || listsUntilMs === undefined) return leftMs;
     if (!isExtended && clock.nowMs() < listsUntilMs) onExtended?.(cachedMs);
     isExtended = true;
@@ -71,7 +69,7 @@ export async function drainInstance(
       Math.min(untilMs, listsUntilMs ?? untilMs),
     );
     if (lease === undefined) break;
-    const stepMs = report === undefined ? FIRST_STEP_MS : STEP_MS;
+    const stepMs = nextStepMs(report, waitedMs());
     const answer = await ask(
       openApi(plane.connection.address),
       lease,
@@ -84,11 +82,24 @@ export async function drainInstance(
     if (report !== undefined && isWaitOver(report, clock.nowMs(), listsUntilMs)) break;
   }
   others.close();
-  return report && { ...report, waitedMs: clock.nowMs() - (deadlineMs - budgetMs) };
+  return report && { ...report, waitedMs: waitedMs() };
+}
+
+/**
+ * A replica answers before a call's deadline only if the drain is safe, which a last instance never is. Its calls are
+ * therefore shorter, because callers hold their requests until it learns that it is idle.
+ */
+function nextStepMs(report: DrainReport | undefined, waitedMs: number): number {
+  if (report !== undefined && !isLastInstance(report)) return STEP.maxMs;
+  return Math.min(STEP.maxMs, Math.max(STEP.minMs, STEP.shareOfWait * waitedMs));
+}
+
+function isLastInstance({ pending }: DrainReport): boolean {
+  return pending.some(({ reason }) => reason === "last-endpoint");
 }
 
 function isWaitOver(report: DrainReport, nowMs: number, listsUntilMs = Infinity): boolean {
-  return isDrainOver(report) || (nowMs >= listsUntilMs && listWaitMsOf(report) > STEP_MS);
+  return isDrainOver(report) || (nowMs >= listsUntilMs && listWaitMsOf(report) > STEP.maxMs);
 }
 
 /**
@@ -174,10 +185,9 @@ async function connectedLease(
 const IDLE_REASONS: ReadonlySet<string> = new Set(["last-endpoint", "not-settled"]);
 
 /** Whether to stop waiting: the drain is safe, or the instance is the last endpoint and has no requests. */
-export function isDrainOver({ outcome, pending }: DrainReport): boolean {
-  if (outcome === "safe") return true;
-  const isLast = pending.some(({ reason }) => reason === "last-endpoint");
-  return isLast && pending.every(({ reason }) => IDLE_REASONS.has(reason));
+export function isDrainOver(report: DrainReport): boolean {
+  if (report.outcome === "safe") return true;
+  return isLastInstance(report) && report.pending.every(({ reason }) => IDLE_REASONS.has(reason));
 }
 
 /** Returns how much longer a drain needs if only clients with cached lists delay it, and otherwise 0. */
