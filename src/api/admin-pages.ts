@@ -48,7 +48,7 @@ export interface AdminPages {
   readonly traffic: { readonly services: readonly ServiceRow[] };
   /** Per-minute values for the last hour, oldest first, by `NAMESPACE/NAME`. */
   readonly trends: Readonly<
-    Record<string, readonly (readonly [perSecond: number, failedShare: number])[]>
+    Record<string, readonly (readonly [perSecond: number | null, failedShare: number])[]>
   >;
   readonly "traffic?": {
     readonly endpoints: readonly (TrafficStatsRow & { readonly id: string })[];
@@ -124,7 +124,7 @@ export type JsonDecoded<T> =
       : { readonly [K in keyof T]: JsonDecoded<T[K]> };
 
 /** Statistics in JSON form. A latency is `null` if it is unknown or beyond the last histogram bucket. */
-export type StatsJson<Of = TrafficStats> = {
+export type StatsJson<Of = Omit<TrafficStats, "retried">> = {
   readonly [K in keyof Of]: undefined extends Of[K] ? number | null : number;
 };
 
@@ -134,6 +134,8 @@ export interface RequestsRow extends StatsJson<Omit<RequestStats, "causes">> {
 }
 
 export interface TrafficStatsRow extends StatsJson {
+  /** The causes of the attempts that failed and were retried. Absent if there were none. */
+  readonly retried?: RequestsRow["causes"];
   readonly connections?: ConnectionStats | undefined;
   readonly requests?: RequestsRow | undefined;
 }
@@ -165,7 +167,8 @@ export interface ServiceRow
 
 export type HistoryRow = readonly [
   seconds: number,
-  perSecond: number,
+  /** `null` for a gap, in which the traffic is unknown. */
+  perSecond: number | null,
   failedShare: number,
   p50Ms: number | null,
   p99Ms: number | null,

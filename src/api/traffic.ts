@@ -21,12 +21,17 @@ const latency = {
     optionalMillis.write(ms && Math.min(ms, LATENCY_BOUNDS_MS.at(-1) ?? ms)),
 };
 
+const causes = list(
+  message<wire.RequestCause>()({ outcome: convert(outcomeFromWire, outcomeToWire) }),
+);
+
 const traffic = optional(
   message<wire.TrafficFigures>()({
     requestsPerSecond: named("perSecond", same<number>()),
     p50: latency,
     p95: latency,
     p99: latency,
+    retried: causes,
   }),
 );
 
@@ -36,9 +41,7 @@ const requests = optional(
     p50: latency,
     p95: latency,
     p99: latency,
-    causes: list(
-      message<wire.RequestCause>()({ outcome: convert(outcomeFromWire, outcomeToWire) }),
-    ),
+    causes,
   }),
 );
 

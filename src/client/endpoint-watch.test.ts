@@ -11,6 +11,7 @@ import {
 } from "../../test/support/client/endpoint-updates.ts";
 import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import { startOrdersWatch } from "../../test/support/client/watching.ts";
+import { aTrafficReport } from "../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../shared/core/names.ts";
 import { ACK_DELAY_MS } from "./ack-batcher.ts";
 import { RESUBSCRIBE_RETRY_MS } from "./endpoint-watch.ts";
@@ -49,6 +50,30 @@ test("a reconnect resumes at the last applied version", () => {
   source.last.welcome(5);
   const resume = { epoch: 5, version: 9, digest: endpointsDigestOf([ENDPOINT_A, ENDPOINT_B]) };
   expect(source.last.subscribed).toEqual([{ namespace: "default", service: "orders", resume }]);
+});
+
+test("traffic of a time without a connection is sent afterwards, with its period", () => {
+  const { source, clock, watch } = startOrdersWatch();
+  const report = aTrafficReport({ endpoints: [{ succeeded: 2 }] });
+  for (let i = 0; i < 3; i++, clock.advance(1_000)) watch.reportTraffic([report]);
+  source.last.welcome();
+  watch.reportTraffic([report]);
+  expect(source.last.traffic).toMatchObject([
+    { endpoints: [{ succeeded: 6 }], late: { beganAgoMs: 4_000, endedAgoMs: 1_000 } },
+    report,
+  ]);
+});
+
+test("after a connection has gone silent, the next report says since when reports may be lost", () => {
+  const { source, clock, watch } = startOrdersWatch();
+  source.last.welcome();
+  while (source.streams.length < 2) clock.advance(1_000);
+  source.last.welcome();
+  for (let i = 0; i < 2; i++) watch.reportTraffic([aTrafficReport()]);
+  expect(source.last.traffic.map(({ late }) => late?.beganAgoMs)).toEqual([
+    clock.nowMs(),
+    undefined,
+  ]);
 });
 
 test("the watch splits 2,500 subscriptions into three messages", () => {

@@ -111,6 +111,8 @@ export class EndpointWatch {
   readonly #status = new StatusSender();
   #hello: AgentHello;
   #stream: WatchStream | undefined;
+  #openedAtMs = 0;
+  #heartbeatIntervalMs = 0;
   #epoch = 0;
   /** Whether the current replica has shown that it has all resources that this client has seen. */
   #hasResources = false;
@@ -162,7 +164,8 @@ export class EndpointWatch {
     this.#loop.finish();
     if (stream !== undefined) {
       this.#acks.flush();
-      sendTraffic(stream, this.#batcher.flush());
+      this.#sendTraffic(this.#batcher.pass([], this.#options.clock.nowMs()));
+      this.#sendTraffic(this.#batcher.flush());
       await waitForEvent(this.#options.clock, GOODBYE_MS, (ended) => {
         this.#goodbye = ended;
         stream.goodbye();
@@ -214,10 +217,11 @@ export class EndpointWatch {
     if (endpoints.length > 0) this.#reportInFlight(key, endpoints);
   }
 
-  /** @param take returns and resets the traffic counts; called only while connected, so that no counts are lost */
-  reportTraffic(take: () => readonly ServiceTraffic[]): void {
-    if (this.#stream === undefined || !this.#loop.isConnected) return;
-    sendTraffic(this.#stream, this.#batcher.pass(take(), this.#options.clock.nowMs()));
+  /** @param traffic the counts of the last second. Without a connection, they are sent later. */
+  reportTraffic(traffic: readonly ServiceTraffic[]): void {
+    const nowMs = this.#options.clock.nowMs();
+    if (this.#stream === undefined || !this.#loop.isConnected) this.#batcher.keep(traffic, nowMs);
+    else this.#sendTraffic(this.#batcher.pass(traffic, nowMs));
   }
 
   /** @param take returns the demand for shared rate limits; called only while connected */
@@ -235,7 +239,14 @@ export class EndpointWatch {
     return this.#status.send(this.#stream, read());
   }
 
+  #sendTraffic(traffic: readonly ServiceTraffic[]): void {
+    const sentAtMs = this.#options.clock.nowMs() - this.#openedAtMs;
+    for (let i = 0; i < traffic.length; i += MAX_SUBSCRIPTIONS_A_MESSAGE)
+      this.#stream?.reportTraffic(traffic.slice(i, i + MAX_SUBSCRIPTIONS_A_MESSAGE), sentAtMs);
+  }
+
   #open(destination: Destination, events: ConnectionEvents): { close(): void } {
+    this.#openedAtMs = this.#options.clock.nowMs();
     const hello = { ...this.#hello, seen: this.#seen.list() };
     const stream = this.#options.source.open(destination, hello, {
       welcome: (welcome) => {
@@ -270,6 +281,7 @@ export class EndpointWatch {
 
   #welcomed({ epoch, heartbeatIntervalMs }: WatchWelcome): void {
     this.#epoch = epoch;
+    this.#heartbeatIntervalMs = heartbeatIntervalMs;
     this.#hasResources = false;
     const { services } = this.#options;
     const subscriptions = Array.from(services.entries(), ({ key }) => this.#subscription(key));
@@ -312,6 +324,9 @@ export class EndpointWatch {
   }
 
   #lost(): void {
+    const heardAtMs = Math.max(this.#openedAtMs, this.#lastUpdateAtMs ?? 0);
+    const wasSilent = this.#options.clock.nowMs() - heardAtMs > 2 * this.#heartbeatIntervalMs;
+    if (this.#stream !== undefined && wasSilent) this.#batcher.lostSince(heardAtMs);
     this.#stream = undefined;
     this.#goodbye?.();
     this.#cancelBeat();
@@ -443,11 +458,6 @@ export class EndpointWatch {
     this.#cancelRetry = undefined;
     for (const key of [...this.#outOfSync]) this.#askAgain(key, false);
   }
-}
-
-function sendTraffic(stream: WatchStream, traffic: readonly ServiceTraffic[]): void {
-  for (let i = 0; i < traffic.length; i += MAX_SUBSCRIPTIONS_A_MESSAGE)
-    stream.reportTraffic(traffic.slice(i, i + MAX_SUBSCRIPTIONS_A_MESSAGE));
 }
 
 function reportOf(key: ServiceKey, endpoint: Endpoint, count: number): InFlightReport {

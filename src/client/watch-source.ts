@@ -87,7 +87,8 @@ export interface WatchStream {
   unsubscribe(services: readonly ServiceName[]): void;
   acknowledge(acks: readonly ResourceAck[]): void;
   reportInFlight(reports: readonly InFlightReport[]): void;
-  reportTraffic(traffic: readonly ServiceTraffic[]): void;
+  /** @param sentAtMs the time since the agent opened the stream */
+  reportTraffic(traffic: readonly ServiceTraffic[], sentAtMs?: number): void;
   reportDemand?(demands: readonly LimitDemand[]): void;
   reportStatus?(report: StatusReport): void;
   answerTap?(answer: AgentTapResponse): void;

@@ -101,7 +101,8 @@ export interface WatchSession {
   reportInFlight(reports: readonly InFlightReport[]): void;
   /** @throws MeshError PROTOCOL_VIOLATION unless the stream is in simple mode */
   applied(applied: EndpointListAck): void;
-  reportTraffic(traffic: readonly ServiceTraffic[]): void;
+  /** @param sentAtMs the time since the agent opened the stream */
+  reportTraffic(traffic: readonly ServiceTraffic[], sentAtMs?: number): void;
   reportDemand(demands: readonly LimitDemand[]): void;
   reportStatus?(report: StatusReport): void;
   answerTap(answer: AgentTapResponse): void;

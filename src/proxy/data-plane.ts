@@ -285,16 +285,12 @@ export class DataPlane {
     this.security?.start();
     this.#watch.start();
     this.#cancelTraffic = repeatTogether(clock, TRAFFIC_MS, () => {
-      // Reset the counts even while disconnected, because old counts would not match the callers' current reports.
       const served = this.#options.takeServed?.() ?? [];
       const callers = this.security?.secondPassed() ?? [];
-      const sent = () =>
-        this.#traffic.take(this.table.upstreams(), this.#gateway() ?? this.#source());
+      const sent = this.#traffic.take(this.table.upstreams(), this.#gateway() ?? this.#source());
       if (!this.connection.isConnected) onReportsDropped(served.length);
-      this.#watch?.reportTraffic(() => {
-        const all = [...sent(), ...served, ...callers];
-        return this.#options.config.operations ? all : all.map(withoutOperations);
-      });
+      const all = [...sent, ...served, ...callers];
+      this.#watch?.reportTraffic(this.#options.config.operations ? all : all.map(withoutOperations));
       this.#watch?.reportDemand(() => limits.takeDemand());
       this.reviewBackupMoves();
       this.table.review(clock.nowMs());

@@ -164,7 +164,7 @@ function clientEnd(connection: SimStreamConnection, sendsStatus: boolean): Watch
       ),
     acknowledge: (acks) => send((_, session) => session.acknowledge(acks)),
     reportInFlight: (reports) => send((_, session) => session.reportInFlight(reports)),
-    reportTraffic: (traffic) => send((_, session) => session.reportTraffic(traffic)),
+    reportTraffic: (...report) => send((_, session) => session.reportTraffic(...report)),
     reportDemand: (demands) => send((_, session) => session.reportDemand(demands)),
     reportStatus(report) {
       if (sendsStatus) send((_, session) => session.reportStatus?.(report));

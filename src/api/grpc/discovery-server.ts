@@ -224,7 +224,7 @@ export class WatchStream extends WatchWriter implements StreamListener<WatchRequ
       const name = serviceNameFromWire(message.value, "applied.");
       session.applied({ ...name, version: safeIntegerFromWire(version, "applied.version"), busy });
     } else if (message.$case === "traffic") {
-      session.reportTraffic(trafficFromWire(message.value));
+      session.reportTraffic(trafficFromWire(message.value), message.value.sentAtMs);
     } else if (message.$case === "demands") {
       const demands = message.value.demands.slice(0, MAX_DEMANDS) as LimitDemand[];
       session.reportDemand(demands.filter(({ key }) => LIMIT_KEY.test(key)));

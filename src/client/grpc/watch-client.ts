@@ -188,8 +188,8 @@ function watchStream(stream: StreamClient<WatchRequest>): WatchStream {
       const value = { endpoints: [...reports] };
       stream.write({ message: { $case: "inFlight", value } });
     },
-    reportTraffic(traffic) {
-      const value = trafficToWire(traffic);
+    reportTraffic(traffic, sentAtMs) {
+      const value = trafficToWire(traffic, sentAtMs);
       stream.write({ message: { $case: "traffic", value } });
     },
     reportDemand(demands) {

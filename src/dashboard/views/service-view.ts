@@ -237,7 +237,7 @@ function Charts({ traffic, period }: ChartsProps) {
     const all = shown ?? [];
     const times = all.map(([time]) => time);
     return {
-      rates: [times, all.map((row) => row[1]), all.map((row) => row[1] * row[2])],
+      rates: [times, all.map((row) => row[1]), all.map((row) => row[1] && row[1] * row[2])],
       latencies: [times, all.map((row) => row[3]), all.map((row) => row[4])],
     };
   }, [shown]);
@@ -249,6 +249,7 @@ function Charts({ traffic, period }: ChartsProps) {
       unit: "/s",
       lines: RATES,
       columns: columns.rates,
+      showsEveryGap: true,
       format: (value) => formatRate(value ?? undefined),
     }),
     h(TrafficChart, {

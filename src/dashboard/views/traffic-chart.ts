@@ -29,6 +29,8 @@ interface ChartProps {
   readonly step: string;
   readonly format: (value: number | null | undefined) => string;
   readonly unit: string;
+  /** Set if a missing value is unknown, so that no line may cross it. */
+  readonly showsEveryGap?: boolean;
 }
 
 /** Draws a chart, with its latest values as text for screen readers. */
@@ -93,7 +95,7 @@ function dataOf(columns: ChartProps["columns"]): uPlot.AlignedData {
 }
 
 function newChart(element: HTMLElement, latest: { readonly current: ChartProps }): uPlot {
-  const { lines, columns } = latest.current;
+  const { lines, columns, showsEveryGap } = latest.current;
   const style = getComputedStyle(element);
   const colour = (name: string) => style.getPropertyValue(`--${name}`).trim();
   const axis = {
@@ -135,7 +137,7 @@ function newChart(element: HTMLElement, latest: { readonly current: ChartProps }
           stroke: colour(name),
           width: 1.5,
           points: { show: true, size: 3, filter: lonePoints },
-          gaps: longGaps,
+          ...(!showsEveryGap && { gaps: longGaps }),
           ...(dash && { dash }),
           ...(fill && { fill: `${colour(name)}22` }),
         })),

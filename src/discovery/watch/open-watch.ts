@@ -4,6 +4,7 @@ import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import { quoteUntrusted } from "../../shared/core/text.ts";
 import type { ReplicaDropCounter } from "../../shared/log/drop-counter.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
+import { delayedBy, ReportDelays } from "../../telemetry/core/late-reports.ts";
 import { hasNoInstanceFailure } from "../../telemetry/core/request-rows.ts";
 import type { AgentTapResponse } from "../../telemetry/core/tap/tap.ts";
 import type { ServiceTraffic } from "../../telemetry/core/traffic-report.ts";
@@ -40,6 +41,7 @@ export class OpenWatchStream implements WatchSession {
   readonly #watcher: Watcher;
   readonly #held: DeferredSubscriptions;
   readonly #context: WatchContext;
+  readonly #delays: ReportDelays;
   /** The number of deferred subscriptions. Deferral happens only at a stream's start, before any other subscription. */
   #heldCount = 0;
   #isClosed = false;
@@ -48,6 +50,7 @@ export class OpenWatchStream implements WatchSession {
     this.#watcher = watcher;
     this.#held = held;
     this.#context = context;
+    this.#delays = new ReportDelays(context.clock.nowMs());
   }
 
   subscribe(requests: readonly SubscriptionRequest[]): readonly SubscriptionRequest[] {
@@ -116,8 +119,9 @@ export class OpenWatchStream implements WatchSession {
     this.acknowledge([{ nonce, rejected: [], digestMismatch: false, held: false }]);
   }
 
-  reportTraffic(traffic: readonly ServiceTraffic[]): void {
-    for (const one of traffic) this.#count(one);
+  reportTraffic(traffic: readonly ServiceTraffic[], sentAtMs?: number): void {
+    const delayMs = this.#delays.of(sentAtMs, this.#context.clock.nowMs());
+    for (const one of traffic) this.#count(delayedBy(one, delayMs));
     const toWatch = traffic
       .flatMap((one) => (one.isServed ? keyOf(one) : []))
       .filter(

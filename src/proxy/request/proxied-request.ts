@@ -32,6 +32,7 @@ import {
   isDeadlineOver,
   outcomeOfResponse,
   outcomeWithoutResponse,
+  resultOfResponse,
 } from "../core/outcome.ts";
 import { publicErrorMessage } from "../core/public-request.ts";
 import type {
@@ -46,6 +47,7 @@ import { isRepeatable } from "../health/core/request-kind.ts";
 import { Attempt } from "../selection/attempt.ts";
 import { type Choice, Selection, type SelectionContext } from "../selection/selection.ts";
 import type { InvalidResponseLog } from "../telemetry/invalid-responses.ts";
+import { resultWithoutResponse } from "../telemetry/request-result.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import { mayBeDeadlineMiss } from "../upstream/attempt-verdict.ts";
 import { requestTimeoutOf } from "../upstream/service-settings.ts";
@@ -259,7 +261,7 @@ export class ProxiedRequest implements AttemptListener {
     if (!NOT_PROCESSED_RESULTS.has(end)) this.previousAttempts += 1;
     if (end === "connect-failed" && attempt.isConnectTimeout && this.handsOver?.()) return;
     const told = dropped ? `status ${code === undefined ? status : grpcStatusName(code)}` : detail;
-    this.#attemptFailed(selection, attempt, { end, status, detail: told, refusal }, nowMs);
+    this.#attemptFailed(selection, attempt, { end, status, code, detail: told, refusal }, nowMs);
   }
 
   #attemptFailed(
@@ -268,11 +270,13 @@ export class ProxiedRequest implements AttemptListener {
     {
       end,
       status,
+      code,
       detail,
       refusal,
     }: {
       end: AttemptEndReason;
       status: number;
+      code: number | undefined;
       detail: string;
       refusal: RequestResult | undefined;
     },
@@ -290,8 +294,14 @@ export class ProxiedRequest implements AttemptListener {
       );
     attempt.setBack(end, nowMs);
     this.#note(attempt, detail);
-    if (end === "responded" || this.#retries(end, nowMs)) this.#begin(selection, nowMs);
-    else this.#giveUp(end, status, nowMs, refusal);
+    if (end !== "responded" && !this.#retries(end, nowMs))
+      return void this.#giveUp(end, status, nowMs, refusal);
+    const result =
+      end === "responded"
+        ? resultOfResponse(status, code, this.#failuresAt(nowMs))
+        : resultWithoutResponse(failureResponseOf(end, this.#exchange.method).reason);
+    service.stats.retriedAfter(load, refusal ?? result);
+    this.#begin(selection, nowMs);
   }
 
   /** Ends the request with an error response from the agent. */

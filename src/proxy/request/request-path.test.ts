@@ -16,6 +16,7 @@ import type {
 } from "../exchange.ts";
 import { ReachabilityMonitor } from "../health/reachability.ts";
 import { AccessLog } from "../telemetry/access-log.ts";
+import { TrafficReporter } from "../telemetry/traffic-reporter.ts";
 import { type ServiceSettings, UpstreamService } from "../upstream/upstream-service.ts";
 import { TrustedProxies } from "./client-address.ts";
 import { createGatewayEdge } from "./edge-path.ts";
@@ -183,6 +184,19 @@ test("a retry after a failed connect does not use the retry budget", () => {
   path.handle(new ScriptedExchange(["connect-failed", "responded"]));
   expect(service.stats.retries).toBe(1);
   expect(service.stats.retriesRefused).toBe(0);
+});
+
+test("a failed attempt that a retry hides is reported once, with its cause", () => {
+  const { path, service } = pathTo(3);
+  const reporter = new TrafficReporter();
+  const retried = () =>
+    reporter
+      .take([service], "")
+      .flatMap(({ endpoints }) => endpoints.flatMap((one) => one.retried ?? []));
+  path.handle(new ScriptedExchange(["reset", "responded"]));
+  expect(retried()).toEqual([{ outcome: "no_response", cause: "reset", count: 1 }]);
+  for (let i = 0; i < 3; i++) path.handle(new ScriptedExchange(["responded"]));
+  expect(retried()).toEqual([]);
 });
 
 test("a request to a service without endpoints gets a 503 that names the service", () => {

@@ -40,11 +40,15 @@ export function classifyRequestResult(
     return ABANDONED_RESULT;
   if (reason === undefined) return resultOfRelayed(exchange, status, failures);
   if (reason === "DC") return resultOfLeaving(exchange, status, durationMs);
-  if (reason === "UO") return { outcome: "refused", cause: "overload" };
-  if (status >= 400 && status < 500) {
+  if (reason !== "UO" && status >= 400 && status < 500) {
     const code = grpcCodeOfResponse(exchange, status);
     return resultOfResponse(status, code === GRPC_UNAVAILABLE ? undefined : code);
   }
+  return resultWithoutResponse(reason);
+}
+
+export function resultWithoutResponse(reason: ReasonFlag): RequestResult {
+  if (reason === "UO") return { outcome: "refused", cause: "overload" };
   return { outcome: "no_response", cause: NO_RESPONSE[reason] ?? "" };
 }
 

@@ -1,9 +1,11 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
+import type { RequestResult } from "../../shared/core/request-outcome.ts";
 import { AttemptCounter } from "../../telemetry/core/attempt-counter.ts";
 import type { CloseReason } from "../../telemetry/core/connection-counts.ts";
 import type { MeteredConnection } from "../../telemetry/core/connection-meter.ts";
 import { ConnectionTracker } from "../../telemetry/core/connection-tracker.ts";
 import { RequestCounter } from "../../telemetry/core/request-counter.ts";
+import { type ResultCount, withResults } from "../../telemetry/core/request-stats.ts";
 import { RouteStats } from "./route-stats.ts";
 
 export class AttemptStats extends AttemptCounter {
@@ -13,6 +15,8 @@ export class AttemptStats extends AttemptCounter {
   isActive = false;
   /** Created on the first metered connection, because most services have none. */
   connections: ConnectionTracker | undefined;
+  /** The results of the failed attempts that were retried since the last report. */
+  retried: ResultCount[] | undefined;
 
   get inFlight(): number {
     return this.begun - this.ended;
@@ -42,7 +46,6 @@ export class ServiceStats extends AttemptStats {
     own.begin();
     if (own.isActive) return;
     own.isActive = true;
-    // Nothing takes the list while no control plane is connected, but then no new endpoints arrive either.
     this.#active.push(load);
   }
 
@@ -61,6 +64,12 @@ export class ServiceStats extends AttemptStats {
       stats.clientErrors -= 1;
       stats.failed += 1;
     }
+  }
+
+  /** Keeps the cause of a failed attempt, which the result of its request will not show. */
+  retriedAfter(load: EndpointLoad, { outcome, cause }: RequestResult): void {
+    const own = this.of(load);
+    own.retried = withResults(own.retried, [{ outcome, cause, count: 1 }]);
   }
 
   connectionOpened(load: EndpointLoad, connection: MeteredConnection): void {

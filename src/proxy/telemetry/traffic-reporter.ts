@@ -77,10 +77,13 @@ export class TrafficReporter {
     const reading = stats.connections?.read();
     const connections = connectionsSince(reading, this.#connections.get(stats));
     if (reading !== undefined) this.#connections.set(stats, reading);
+    const { retried } = stats;
+    stats.retried = undefined;
     return {
       id: load.endpoint.id,
       ...counts,
       connections,
+      retried,
       inFlight: load.inFlight,
       ejectedBy: load.ejection === undefined ? 0 : 1,
     };

@@ -5,7 +5,7 @@ import {
   sumOfConnections,
 } from "./connection-counts.ts";
 import { ReportedGauge } from "./reported-gauge.ts";
-import { SlidingWindow } from "./sliding-window.ts";
+import { type Gaps, SlidingWindow } from "./sliding-window.ts";
 import { STATS_WINDOW } from "./stats-windows.ts";
 
 /** The connections of the last 10 to 20 seconds. */
@@ -42,11 +42,11 @@ export class RecentConnectionStats {
   }
 
   /** Returns `undefined` if no connection was open recently. */
-  stats(nowMs: number): ConnectionStats | undefined {
+  stats(nowMs: number, gaps?: Gaps): ConnectionStats | undefined {
     const slices = this.#seconds.slices(nowMs);
     if (slices.length === 0) return undefined;
     const { opened, sentBytes, receivedBytes, closed } = sumOf(slices);
-    const seconds = this.#seconds.seconds(nowMs, this.#sinceMs);
+    const seconds = this.#seconds.seconds(nowMs, this.#sinceMs, gaps);
     return {
       open: this.#open.value(nowMs),
       openedPerSecond: opened / seconds,

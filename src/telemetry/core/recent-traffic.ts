@@ -2,8 +2,16 @@ import { AttemptCounter, type AttemptCounts } from "./attempt-counter.ts";
 import type { ConnectionCounts } from "./connection-counts.ts";
 import { addLatencies, type Percentiles, percentilesOf } from "./latency-histogram.ts";
 import { type ConnectionStats, RecentConnectionStats } from "./recent-connections.ts";
-import { addResult, type RequestStats, type RequestSum, requestStatsOf } from "./request-stats.ts";
-import { SlidingWindow } from "./sliding-window.ts";
+import {
+  addResult,
+  mainCausesOf,
+  type RequestStats,
+  type RequestSum,
+  type ResultCount,
+  requestStatsOf,
+  withResults,
+} from "./request-stats.ts";
+import { type Gaps, SlidingWindow } from "./sliding-window.ts";
 import { STATS_WINDOW } from "./stats-windows.ts";
 import type { RequestCount } from "./traffic-report.ts";
 
@@ -20,25 +28,33 @@ export interface TrafficStats extends Percentiles {
   readonly ejectedBy: number;
   /** The retry rate. Always 0 for an endpoint, because retries are only counted per service. */
   readonly retriesPerSecond: number;
+  /** The most frequent results of the attempts that failed and were retried, as shares of all attempts. */
+  readonly retried: RequestStats["causes"];
 }
 
-/** The values that agents report once a second. */
+/** The values that agents report once a second, beside the counts. */
 interface Gauges {
   readonly inFlight: number;
   readonly ejectedBy: number;
   readonly retries?: number;
+  readonly retried?: readonly ResultCount[] | undefined;
 }
 
 class AttemptSlice extends AttemptCounter {
   inFlight = 0;
   ejectedBy = 0;
   retries = 0;
+  retried: ResultCount[] | undefined;
 
-  addWithGauges(counts: AttemptCounts, { inFlight, ejectedBy, retries = 0 }: Gauges): void {
+  addWithGauges(
+    counts: AttemptCounts,
+    { inFlight, ejectedBy, retries = 0, retried }: Gauges,
+  ): void {
     this.add(counts);
     this.inFlight += inFlight;
     this.ejectedBy += ejectedBy;
     this.retries += retries;
+    this.retried = withResults(this.retried, retried);
   }
 }
 
@@ -57,18 +73,21 @@ export interface CurrentTrafficFigures {
 
 export class RecentTrafficStats {
   readonly #sinceMs: number;
+  readonly #gaps: Gaps;
   readonly #attempts = new SlidingWindow(ATTEMPTS);
   #firstAttemptAtMs: number | undefined;
   #requests: SlidingWindow<RequestSum> | undefined;
   #connections: RecentConnectionStats | undefined;
 
   /** @param sinceMs when the counting began for the service */
-  constructor(sinceMs: number) {
+  constructor(sinceMs: number, gaps: Gaps) {
+    this.#gaps = gaps;
     this.#sinceMs = sinceMs;
   }
 
   addAttempts(counts: AttemptCounts, gauges: Gauges, nowMs: number): void {
-    this.#firstAttemptAtMs ??= nowMs;
+    // The first report covers the preceding second.
+    this.#firstAttemptAtMs ??= nowMs - 1_000;
     this.#attempts.current(nowMs).addWithGauges(counts, gauges);
   }
 
@@ -88,17 +107,17 @@ export class RecentTrafficStats {
     return {
       traffic: this.#attemptStats(nowMs),
       requests: this.#requests && this.requestStats(nowMs),
-      connections: this.#connections?.stats(nowMs),
+      connections: this.#connections?.stats(nowMs, this.#gaps),
     };
   }
 
   requestStats(nowMs: number): RequestStats {
-    const seconds = this.#requests?.seconds(nowMs, this.#sinceMs) ?? 1;
+    const seconds = this.#requests?.seconds(nowMs, this.#sinceMs, this.#gaps) ?? 1;
     return requestStatsOf(this.#requests?.slices(nowMs) ?? [], seconds);
   }
 
   #attemptStats(nowMs: number): TrafficStats {
-    const seconds = this.#attempts.seconds(nowMs, this.#firstAttemptAtMs ?? nowMs);
+    const seconds = this.#attempts.seconds(nowMs, this.#firstAttemptAtMs ?? nowMs, this.#gaps);
     const sum = new AttemptSlice();
     for (const slice of this.#attempts.slices(nowMs)) sum.addWithGauges(slice, slice);
     return {
@@ -109,6 +128,7 @@ export class RecentTrafficStats {
       inFlight: sum.inFlight / seconds,
       ejectedBy: sum.ejectedBy / seconds,
       retriesPerSecond: sum.retries / seconds,
+      retried: mainCausesOf(sum.retried ?? [], sum.ended),
     };
   }
 }

@@ -28,11 +28,17 @@ export function reportIntervalSeconds(agentCount: number): number {
 
 /**
  * Merges the reports of several seconds for a busy replica, whose cost grows with the number of messages and rows.
- * Traffic that passes routing rules is not delayed, because a rollout may be evaluating its instances.
+ * Traffic that passes routing rules is not delayed, because a rollout may be evaluating its instances. Also keeps the
+ * reports that cannot be sent, and tells later from which period they are.
  */
 export class ReportBatcher {
   readonly #held = new TrafficTally();
   readonly #routed = new BoundedTable<true>(MAX_ROUTED);
+  readonly #backlog = new TrafficTally();
+  /** The period whose traffic no replica has received. */
+  #missed: { readonly fromMs: number; readonly toMs: number } | undefined;
+  /** Since when reports may have been lost in a dead connection. */
+  #lostSinceMs: number | undefined;
   #seconds = 1;
   #batch: { readonly seconds: number; readonly dueAtMs: number } | undefined;
 
@@ -41,8 +47,41 @@ export class ReportBatcher {
     this.#seconds = clampReportSeconds(seconds);
   }
 
+  /** Notes that the connection was dead for a while, so that the replica shows a gap instead of no traffic. */
+  lostSince(sinceMs: number): void {
+    this.#lostSinceMs ??= sinceMs;
+  }
+
+  /**
+   * Takes the reports of one second without a connection. Served traffic is dropped: a replica could not match it with
+   * the callers' reports, and would count requests twice.
+   */
+  keep(reports: readonly ServiceTraffic[], nowMs: number): void {
+    const sent = [...this.flush(), ...reports].filter(({ isServed }) => !isServed);
+    if (sent.length === 0) return;
+    for (const report of sent) this.#backlog.add(report);
+    const fromMs = this.#missed?.fromMs ?? this.#lostSinceMs ?? nowMs - 1_000;
+    this.#missed = { fromMs, toMs: nowMs };
+  }
+
   /** Takes the reports of one second, from any of the agent's processes. Returns the reports to send now. */
   pass(reports: readonly ServiceTraffic[], nowMs: number): readonly ServiceTraffic[] {
+    if (this.#lostSinceMs !== undefined && this.#missed === undefined) {
+      this.keep(reports, nowMs);
+      return [...this.#takeBacklog(nowMs), ...reports.filter(({ isServed }) => isServed)];
+    }
+    const due = this.#due(reports, nowMs);
+    return this.#missed === undefined ? due : [...this.#takeBacklog(nowMs), ...due];
+  }
+
+  #takeBacklog(nowMs: number): ServiceTraffic[] {
+    const { fromMs = nowMs, toMs = nowMs } = this.#missed ?? {};
+    this.#missed = this.#lostSinceMs = undefined;
+    const late = { beganAgoMs: nowMs - fromMs, endedAgoMs: nowMs - toMs };
+    return this.#backlog.take().map((sum) => ({ ...sum, late }));
+  }
+
+  #due(reports: readonly ServiceTraffic[], nowMs: number): readonly ServiceTraffic[] {
     const seconds = this.#seconds;
     if (seconds === 1 && this.#batch === undefined) return reports;
     this.#batch ??= { seconds, dueAtMs: nowMs + (seconds - 1) * 1_000 };

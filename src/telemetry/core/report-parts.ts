@@ -42,6 +42,9 @@ export function secondOfReport(report: OutboundTraffic, index: number): Outbound
       inFlight: part(row.inFlight),
       ejectedBy: part(row.ejectedBy),
       connections: row.connections && combineConnections(row.connections, row.connections, part),
+      retried: row.retried
+        ?.map(({ outcome, cause, count }) => ({ outcome, cause, count: part(count) }))
+        .filter(({ count }) => count > 0),
     })),
   };
 }

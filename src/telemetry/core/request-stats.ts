@@ -45,7 +45,6 @@ export function requestStatsOf(sums: readonly RequestSum[], seconds: number): Re
   const all = totalResultCount(results);
   const shares = emptyOutcomeCounts();
   for (const { outcome, count } of results) shares[outcome] += count / all;
-  const causes = results.filter(({ outcome }) => outcome !== "success").sort(worstFirst);
   return {
     perSecond: all / seconds,
     successShare: shares.success,
@@ -55,10 +54,24 @@ export function requestStatsOf(sums: readonly RequestSum[], seconds: number): Re
     abandonedShare: shares.abandoned,
     noResponseShare: shares.no_response,
     ...percentilesOf(times),
-    causes: causes
-      .slice(0, MAX_CAUSES_SHOWN)
-      .map(({ outcome, cause, count }) => ({ outcome, cause, share: count / all })),
+    causes: mainCausesOf(results, all),
   };
+}
+
+/** @param total the count to which the shares refer */
+export function mainCausesOf(
+  results: readonly ResultCount[],
+  total: number,
+): RequestStats["causes"] {
+  return results
+    .filter(({ outcome }) => outcome !== "success")
+    .sort(worstFirst)
+    .slice(0, MAX_CAUSES_SHOWN)
+    .map(({ outcome, cause, count }) => ({
+      outcome,
+      cause,
+      share: count / Math.max(count, total),
+    }));
 }
 
 /** The share of requests that got neither a success nor a client error. */
@@ -78,6 +91,17 @@ export function addResult(results: ResultCount[], { outcome, cause, count }: Res
   if (known !== undefined) known.count += count;
   else if (results.length < MAX_RESULTS || cause === "") results.push({ outcome, cause, count });
   else addResult(results, { outcome, cause: "", count });
+}
+
+/** Adds to a list that is created on demand, because most lists would stay empty. */
+export function withResults(
+  sum: ResultCount[] | undefined,
+  more: readonly ResultCount[] | undefined,
+): ResultCount[] | undefined {
+  if (more === undefined) return sum;
+  const results = sum ?? [];
+  for (const result of more) addResult(results, result);
+  return results;
 }
 
 function mergedResults(results: readonly ResultCount[]): ResultCount[] {

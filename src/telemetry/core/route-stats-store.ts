@@ -1,5 +1,5 @@
 import { BoundedTable, type OnRowDropped } from "./bounded-table.ts";
-import { SlidingWindow } from "./sliding-window.ts";
+import { type Gaps, SlidingWindow } from "./sliding-window.ts";
 import { STATS_WINDOW } from "./stats-windows.ts";
 import type { RouteTraffic } from "./traffic-report.ts";
 
@@ -40,17 +40,19 @@ interface Entry {
 
 export class RouteStatsStore {
   readonly #entries: BoundedTable<Entry>;
+  readonly #gaps: Gaps | undefined;
 
-  constructor(onDropped?: OnRowDropped) {
+  constructor(onDropped?: OnRowDropped, gaps?: Gaps) {
+    this.#gaps = gaps;
     this.#entries = new BoundedTable(MAX_ROUTE_ROWS, "reject", onDropped);
   }
 
   /** @param isOwn whether this replica's agents reported the traffic */
-  record(routes: readonly RouteTraffic[], isOwn: boolean, nowMs: number): void {
+  record(routes: readonly RouteTraffic[], isOwn: boolean, nowMs: number, isLate = false): void {
     for (const route of routes) {
       const entry = this.#entries.use(routeRowKey(route), () => newEntry(route, nowMs), nowMs);
       if (entry === undefined) continue;
-      addRouteCounts(entry.recent.current(nowMs), route);
+      if (!isLate) addRouteCounts(entry.recent.current(nowMs), route);
       if (isOwn) addRouteCounts(entry.total, route);
     }
   }
@@ -67,7 +69,7 @@ export class RouteStatsStore {
       return {
         rule: sum.rule,
         backend: sum.backend,
-        perSecond: ended / recent.seconds(nowMs, sinceMs),
+        perSecond: ended / recent.seconds(nowMs, sinceMs, this.#gaps),
         failedShare: sum.failed / Math.max(1, ended),
         meanMs: sum.latencySumMs / Math.max(1, ended),
       };

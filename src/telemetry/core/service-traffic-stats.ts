@@ -4,7 +4,13 @@ import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts"
 import { OperationNameLimiter } from "./operation-names.ts";
 import { type CurrentTrafficFigures, RecentTrafficStats } from "./recent-traffic.ts";
 import { attemptsFromRequests } from "./request-rows.ts";
-import { type RequestStats, unansweredShare } from "./request-stats.ts";
+import {
+  type RequestStats,
+  type ResultCount,
+  totalResultCount,
+  unansweredShare,
+  withResults,
+} from "./request-stats.ts";
 import { RouteStatsStore } from "./route-stats-store.ts";
 import { STATS_WINDOW } from "./stats-windows.ts";
 import {
@@ -12,6 +18,7 @@ import {
   MAX_TRACKED_CALLERS,
   MAX_TRACKED_ENDPOINTS,
   type OutboundTraffic,
+  type Period,
   type RequestCount,
 } from "./traffic-report.ts";
 import { TrafficSeries } from "./traffic-series.ts";
@@ -58,27 +65,32 @@ export class ServiceTrafficStats {
   /** When a replica last sent one row for all instances. The rows of the other replicas then lack its share. */
   #summedAtMs = Number.NEGATIVE_INFINITY;
 
-  readonly #newPart = (): RecentTrafficStats => new RecentTrafficStats(this.#sinceMs);
+  readonly #newPart = (): RecentTrafficStats => new RecentTrafficStats(this.#sinceMs, this.fine);
   readonly #newCaller = (): Caller => ({ recent: this.#newPart(), isEncrypted: false });
 
   constructor(nowMs: number, onDropped?: OnRowDropped) {
-    this.routes = new RouteStatsStore(onDropped);
+    this.routes = new RouteStatsStore(onDropped, this.fine);
     this.#endpoints = new BoundedTable(MAX_TRACKED_ENDPOINTS, "reject", onDropped);
     this.#callers = new BoundedTable(MAX_TRACKED_CALLERS, "reject", onDropped);
     this.heardAtMs = nowMs;
     this.#namesFreedAtMs = nowMs;
     this.#sinceMs = nowMs - REPORT_MS;
-    this.#all = new RecentTrafficStats(this.#sinceMs);
+    this.#all = this.#newPart();
   }
 
   record(traffic: OutboundTraffic, exported: MetricsExportScope, nowMs: number): void {
     this.heardAtMs = nowMs;
+    if (traffic.late !== undefined) {
+      this.addGap(traffic.late, nowMs, Math.max(1, totalResultCount(traffic.requests)));
+      if (exported !== "none") this.#countLate(traffic, exported, nowMs);
+      return;
+    }
     const caller = this.#callers.use(traffic.source, this.#newCaller, nowMs);
     if (caller !== undefined) caller.isEncrypted = traffic.isEncrypted;
     const attempts = this.#addAttempts(traffic, caller?.recent, nowMs);
     if (exported === "all") this.totals.attempts.add(attempts);
     const connections = this.#addConnections(traffic, caller?.recent, nowMs);
-    if (connections && exported !== "none") this.totals.addConnections(connections, nowMs);
+    if (connections && exported !== "none") this.totals.addConnections(connections, nowMs, false);
     for (const row of traffic.requests) {
       const operation = this.#names.admit(row.operation, row, row.count);
       this.#addRequests(operation, row, nowMs);
@@ -89,6 +101,13 @@ export class ServiceTrafficStats {
     this.fine.add(requests, nowMs);
     this.coarse.add(requests, nowMs);
     this.routes.record(traffic.routes, exported === "all", nowMs);
+  }
+
+  /** Notes that the statistics of a period lack `count` requests. */
+  addGap(period: Period, nowMs: number, count: number = Number.POSITIVE_INFINITY): void {
+    // The traffic of a second would have been recorded after its end.
+    const recorded = { ...period, endedAgoMs: period.endedAgoMs - REPORT_MS };
+    for (const series of [this.fine, this.coarse]) series.addMissing(count, recorded, nowMs);
   }
 
   /** Whether the service had traffic during the last minute. */
@@ -144,6 +163,19 @@ export class ServiceTrafficStats {
     }
   }
 
+  /** Adds a late report to the metrics, whose counters have no time. */
+  #countLate(traffic: OutboundTraffic, exported: MetricsExportScope, nowMs: number): void {
+    const { totals } = this;
+    for (const endpoint of traffic.endpoints) {
+      if (exported === "all") totals.attempts.add(endpoint);
+      if (endpoint.connections) totals.addConnections(endpoint.connections, nowMs, true);
+    }
+    if (exported === "all") totals.attempts.failed += traffic.unavailable;
+    for (const row of traffic.requests)
+      totals.addRequests(this.#names.admit(row.operation, row, row.count), row);
+    this.routes.record(traffic.routes, exported === "all", nowMs, true);
+  }
+
   /** @returns the sum over all instances */
   #addAttempts(
     traffic: OutboundTraffic,
@@ -151,10 +183,12 @@ export class ServiceTrafficStats {
     nowMs: number,
   ): AttemptCounter {
     const sum = new AttemptCounter();
-    const gauges = { inFlight: 0, ejectedBy: 0, retries: traffic.retries };
+    let inFlight = 0;
+    let retried: ResultCount[] | undefined;
     for (const endpoint of traffic.endpoints) {
       sum.add(endpoint);
-      gauges.inFlight += endpoint.inFlight;
+      inFlight += endpoint.inFlight;
+      retried = withResults(retried, endpoint.retried);
       if (endpoint.id === ALL_INSTANCES) this.#summedAtMs = nowMs;
       else
         this.#endpoints
@@ -163,6 +197,7 @@ export class ServiceTrafficStats {
     }
     // Requests that found no endpoint count as failures, because their clients saw an error.
     sum.failed += traffic.unavailable;
+    const gauges = { inFlight, ejectedBy: 0, retries: traffic.retries, retried };
     this.#all.addAttempts(sum, gauges, nowMs);
     caller?.addAttempts(sum, gauges, nowMs);
     return sum;
@@ -191,10 +226,7 @@ export class ServiceTrafficStats {
     if (row.endpoint !== ALL_INSTANCES)
       this.#endpoints.use(row.endpoint, this.#newPart, nowMs)?.addRequests(row, nowMs);
     if (operation === "") return;
-    const recent = this.#operations.getOrInsertComputed(
-      operation,
-      () => new RecentTrafficStats(this.#sinceMs),
-    );
+    const recent = this.#operations.getOrInsertComputed(operation, this.#newPart);
     recent.addRequests(row, nowMs);
   }
 }

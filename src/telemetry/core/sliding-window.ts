@@ -5,6 +5,11 @@ export interface WindowOptions<Slice> {
   readonly newSlice: () => Slice;
 }
 
+/** Knows the periods whose reports were late or lost. */
+export interface Gaps {
+  unknownMs(fromMs: number, nowMs: number): number;
+}
+
 /**
  * Divides recent time into equal slices, each with its own counters. Expiry is evaluated on each read, so an idle
  * window becomes empty. A slice that was never written uses no memory.
@@ -41,9 +46,10 @@ export class SlidingWindow<Slice> {
     return this.#originMs + (this.#indexAt(nowMs) - pastSlices) * sliceMs;
   }
 
-  /** Returns the divisor for rates: the window's length in seconds, excluding time before `sinceMs`, and at least 1. */
-  seconds(nowMs: number, sinceMs: number): number {
-    return Math.max(1, (nowMs - Math.max(sinceMs, this.startMs(nowMs))) / 1_000);
+  /** Returns the divisor for rates: the window's length in seconds, without gaps and time before `sinceMs`, and at least 1. */
+  seconds(nowMs: number, sinceMs: number, gaps?: Gaps): number {
+    const fromMs = Math.max(sinceMs, this.startMs(nowMs));
+    return Math.max(1, (nowMs - fromMs - (gaps?.unknownMs(fromMs, nowMs) ?? 0)) / 1_000);
   }
 
   #indexAt(nowMs: number): number {

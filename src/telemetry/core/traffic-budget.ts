@@ -84,6 +84,6 @@ function keyOf({ namespace, service }: ServiceTraffic): ServiceKey {
 }
 
 /** The rows of callers are recorded once for each second that they cover. */
-function costOf({ isServed, seconds, endpoints, requests }: ServiceTraffic): number {
-  return (ROWS_PER_SUM + endpoints.length + requests.length) * (isServed ? 1 : seconds);
+function costOf({ isServed, late, seconds, endpoints, requests }: ServiceTraffic): number {
+  return (ROWS_PER_SUM + endpoints.length + requests.length) * (isServed || late ? 1 : seconds);
 }

@@ -25,6 +25,8 @@ export interface EndpointTraffic extends AttemptCounts {
   readonly ejectedBy: number;
   /** Absent if the endpoint had no TCP connection or upgraded connection. */
   readonly connections?: ConnectionCounts | undefined;
+  /** The failed attempts after which the request was tried again. The request rows do not show their causes. */
+  readonly retried?: readonly (RequestResult & { readonly count: number })[] | undefined;
 }
 
 /** The requests of one caller, as counted at a service's instances. A TCP connection counts as one request. */
@@ -56,11 +58,19 @@ export const MAX_TRACKED_ENDPOINTS = 10_000;
 /** The maximum number of callers, and of open ports, tracked per service. */
 export const MAX_TRACKED_CALLERS = 1_000;
 
+/** A period in the past. It is relative to the present, because the clocks of two processes need not agree. */
+export interface Period {
+  readonly beganAgoMs: number;
+  readonly endedAgoMs: number;
+}
+
 interface CommonTraffic {
   readonly namespace: string;
   readonly service: string;
   /** The time that the report covers. Gauges, such as `inFlight`, are sums of one reading per second. */
   readonly seconds: number;
+  /** Set if the traffic is not that of the last seconds. It then counts in metrics, but says nothing about the present. */
+  readonly late?: Period | undefined;
   readonly endpoints: readonly EndpointTraffic[];
   readonly requests: readonly RequestCount[];
 }

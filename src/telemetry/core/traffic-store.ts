@@ -3,7 +3,7 @@ import type { RowDropsOf } from "./bounded-table.ts";
 import { CallerStatsStore } from "./caller-stats-store.ts";
 import { secondOfReport } from "./report-parts.ts";
 import { type MetricsExportScope, ServiceTrafficStats } from "./service-traffic-stats.ts";
-import type { OutboundTraffic, ServiceTraffic } from "./traffic-report.ts";
+import type { OutboundTraffic, Period, ServiceTraffic } from "./traffic-report.ts";
 import { UnknownServiceTracker } from "./unknown-services.ts";
 
 /** A service's statistics expire after this long without traffic. Its metrics remain. */
@@ -16,7 +16,7 @@ export class TrafficStore {
   /** The callers that inbound listeners have seen. Callers are kept much longer than the traffic statistics. */
   readonly callers: CallerStatsStore;
   readonly unknown = new UnknownServiceTracker();
-  /** Each observer receives the traffic that callers saw, in reports of one second. */
+  /** Each observer receives the traffic that callers saw, in reports of one second, and no late report. */
   readonly observers = new Set<(traffic: OutboundTraffic, nowMs: number) => void>();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
   /** The multi-second reports that are not completely recorded. A part is made when it is due, so that it dies young. */
@@ -34,7 +34,7 @@ export class TrafficStore {
       this.callers.record(traffic, nowMs);
       return;
     }
-    if (traffic.seconds > 1) {
+    if (traffic.seconds > 1 && traffic.late === undefined) {
       this.#upcoming.push({ traffic, exported, second: 0 });
       return;
     }
@@ -44,7 +44,12 @@ export class TrafficStore {
       () => new ServiceTrafficStats(nowMs, this.#dropsOf?.(key)),
     );
     stats.record(traffic, exported, nowMs);
-    for (const observe of this.observers) observe(traffic, nowMs);
+    if (traffic.late === undefined) for (const observe of this.observers) observe(traffic, nowMs);
+  }
+
+  /** Notes that nothing is known about the traffic of a period. */
+  addGap(period: Period, nowMs: number): void {
+    for (const stats of this.#services.values()) stats.addGap(period, nowMs);
   }
 
   /** Records the next part of each report that covers several seconds, so that steady traffic has steady rates and charts. */

@@ -2,7 +2,9 @@ import { AttemptCounter } from "./attempt-counter.ts";
 import { BoundedTable, type OnRowDropped, type RowDropsOf } from "./bounded-table.ts";
 import { addCallerCounts, type CallerSum, newCallerSum } from "./caller-stats-store.ts";
 import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
+import { spanningPeriod } from "./late-reports.ts";
 import { RequestRows } from "./request-rows.ts";
+import { type ResultCount, withResults } from "./request-stats.ts";
 import {
   addRouteCounts,
   MAX_ROUTE_ROWS,
@@ -17,6 +19,7 @@ import {
   MAX_TRACKED_CALLERS,
   MAX_TRACKED_ENDPOINTS,
   type OutboundTraffic,
+  type Period,
   type ServiceTraffic,
 } from "./traffic-report.ts";
 
@@ -34,7 +37,7 @@ export class TrafficTally {
     const side = traffic.isServed
       ? "served"
       : `${traffic.isUnknown ? "unknown" : "from"} ${traffic.source}`;
-    const key = `${traffic.seconds} ${side} ${traffic.namespace}/${traffic.service}`;
+    const key = `${traffic.late ? "late" : traffic.seconds} ${side} ${traffic.namespace}/${traffic.service}`;
     const sum = this.#services.getOrInsertComputed(
       key,
       () => new ServiceSum(traffic, this.#dropsOf?.(`${traffic.namespace}/${traffic.service}`)),
@@ -50,7 +53,7 @@ export class TrafficTally {
   }
 }
 
-/** The sum of reports that have the same service, direction, source and duration. */
+/** The sum of reports that have the same service, direction, source and duration, or are all late. */
 class ServiceSum {
   readonly #first: ServiceTraffic;
   readonly #requests = new RequestRows();
@@ -58,6 +61,7 @@ class ServiceSum {
   readonly #outbound = { retries: 0, unavailable: 0, isEncrypted: true, hadInstances: false };
   readonly #routes: BoundedTable<RouteSum>;
   readonly #callers: BoundedTable<CallerSum>;
+  #late: Period | undefined;
 
   constructor(first: ServiceTraffic, onDropped: OnRowDropped | undefined) {
     this.#endpoints = new BoundedTable(MAX_TRACKED_ENDPOINTS, "reject", onDropped);
@@ -67,6 +71,7 @@ class ServiceSum {
   }
 
   add(traffic: ServiceTraffic, keepsInstances: boolean): void {
+    if (traffic.late) this.#late = spanningPeriod(this.#late, traffic.late);
     for (const row of traffic.requests)
       this.#requests.add(row, keepsInstances ? row.endpoint : ALL_INSTANCES);
     for (const endpoint of traffic.endpoints) {
@@ -78,7 +83,7 @@ class ServiceSum {
   }
 
   report(): ServiceTraffic {
-    const first = this.#first;
+    const first = this.#late ? { ...this.#first, late: this.#late } : this.#first;
     const rows = { endpoints: this.#endpoints.rows(), requests: this.#requests.all };
     return first.isServed
       ? { ...first, ...rows, callers: this.#callers.rows() }
@@ -113,6 +118,7 @@ class EndpointSum extends AttemptCounter implements EndpointTraffic {
   inFlight = 0;
   ejectedBy = 0;
   connections: ConnectionCounts | undefined;
+  retried: ResultCount[] | undefined;
 
   constructor(id: string) {
     super();
@@ -124,5 +130,6 @@ class EndpointSum extends AttemptCounter implements EndpointTraffic {
     this.inFlight += endpoint.inFlight;
     this.ejectedBy += endpoint.ejectedBy;
     this.connections = sumOfConnections(this.connections, endpoint.connections);
+    this.retried = withResults(this.retried, endpoint.retried);
   }
 }

@@ -28,8 +28,10 @@ export class TrafficTotals {
   #connections: ConnectionCounts | undefined;
   #open: ReportedGauge | undefined;
 
-  addConnections(counts: ConnectionCounts, nowMs: number): void {
+  /** @param isLate whether the number of open connections is out of date */
+  addConnections(counts: ConnectionCounts, nowMs: number, isLate: boolean): void {
     this.#connections = sumOfConnections(this.#connections, counts);
+    if (isLate) return;
     this.#open ??= new ReportedGauge(nowMs);
     this.#open.add(counts.open, nowMs);
   }

@@ -44,15 +44,15 @@ export class UnknownServiceTracker {
    * so that sums of reports stay small.
    */
   bounded(traffic: OutboundTraffic, nowMs: number): OutboundTraffic {
-    const { source, unavailable } = traffic;
+    const { source, unavailable, late } = traffic;
     const isOther = this.#rowOf(traffic, nowMs) === this.#other;
     const { namespace, service } = isOther ? { namespace: "", service: "" } : traffic;
-    return { ...EMPTY_OUTBOUND, namespace, service, source, unavailable, isUnknown: true };
+    return { ...EMPTY_OUTBOUND, namespace, service, source, unavailable, late, isUnknown: true };
   }
 
   record(traffic: OutboundTraffic, isOwn: boolean, nowMs: number): void {
     const row = this.#rowOf(traffic, nowMs);
-    row.recent.add(traffic.unavailable, nowMs);
+    if (traffic.late === undefined) row.recent.add(traffic.unavailable, nowMs);
     if (isOwn) row.total += traffic.unavailable;
     // Validate the calling service's name, because it appears in notifications.
     const parts = traffic.source.split("/");

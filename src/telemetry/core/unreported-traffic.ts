@@ -125,10 +125,10 @@ export class UnreportedTrafficFinder {
         return rest ? { rest, requests: restOf(rows, countsOf(all), countsOf(rest)) } : [];
       });
       if (rests.length === 0) return [];
-      const { namespace, service, seconds } = traffic;
+      const { namespace, service, seconds, late } = traffic;
       const endpoints = rests.map(({ rest }) => rest);
       const requests = rests.flatMap((one) => one.requests);
-      return { ...EMPTY_OUTBOUND, namespace, service, seconds, endpoints, requests, isOwn };
+      return { ...EMPTY_OUTBOUND, namespace, service, seconds, late, endpoints, requests, isOwn };
     });
   }
 

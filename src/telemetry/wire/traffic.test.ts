@@ -11,7 +11,9 @@ test("inbound and outbound traffic reports are unchanged by encoding and decodin
     aTrafficReport({ endpoints, retries: 2 }),
     aTrafficReport({ endpoints, isServed: true }),
   ];
-  expect([...trafficCodec.encode(reports)].flatMap(trafficCodec.decode)).toEqual(reports);
+  expect(
+    [...trafficCodec.encode(reports)].flatMap((bytes) => trafficCodec.decode(bytes).sums),
+  ).toEqual(reports);
 });
 
 test("request counts are derived from attempt counts in a report from an agent that counts no requests", () => {
@@ -36,7 +38,9 @@ test("sums that overflow their fields are sent as the largest value", () => {
   const endpoints = [{ ...counts, ...gauges }];
   const sent = aTrafficReport({ endpoints, retries: huge, unavailable: huge, routes });
   const served = { ...aTrafficReport({ isServed: true }), callers };
-  const decoded = [...trafficCodec.encode([sent, served])].flatMap(trafficCodec.decode);
+  const decoded = [...trafficCodec.encode([sent, served])].flatMap(
+    (bytes) => trafficCodec.decode(bytes).sums,
+  );
   expect(decoded).toMatchObject([
     { retries: huge - 1, endpoints: [{ failed: huge - 1 }], routes: [{ failed: huge - 1 }] },
     { callers: [{ allowed: huge - 1 }] },

@@ -31,9 +31,12 @@ const MAX_CAUSE_LENGTH = 80;
 const MAX_ENDPOINT_LENGTH = 256;
 const PRINTABLE = /^[ -~]*$/;
 
+const NO_DETAILS = { operation: "", endpoint: "", latency: [], latencySumMs: 0 };
+
 /** Encodes inbound traffic and unknown services in separate fields, because they are not calls to a service. */
-export function trafficToWire(all: readonly ServiceTraffic[]): TrafficReport {
+export function trafficToWire(all: readonly ServiceTraffic[], sentAtMs?: number): TrafficReport {
   return {
+    sentAtMs,
     services: all.filter((one) => !one.isServed && !one.isUnknown).map(serviceToWire),
     unknown: all.filter(isToUnknownService).map(serviceToWire),
     served: all.filter(({ isServed }) => isServed).map(serviceToWire),
@@ -45,6 +48,10 @@ function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
   const fields = { ...EMPTY_OUTBOUND, ...EMPTY_INBOUND, ...traffic };
   return {
     ...fields,
+    late: traffic.late && {
+      beganAgoMs: uint32(Math.round(traffic.late.beganAgoMs)),
+      endedAgoMs: uint32(Math.round(traffic.late.endedAgoMs)),
+    },
     retries: uint32(fields.retries),
     unavailable: uint32(fields.unavailable),
     requests: traffic.requests.map((row) => ({
@@ -87,6 +94,12 @@ function endpointToWire(endpoint: EndpointTraffic): EndpointMessage {
     ejectedBy: uint32(endpoint.ejectedBy),
     latencySumMs: endpoint.latencySumMs,
     connections: endpoint.connections && connectionsToWire(endpoint.connections),
+    retried: (endpoint.retried ?? []).map(({ outcome, cause, count }) => ({
+      ...NO_DETAILS,
+      outcome: outcomeToWire(outcome),
+      cause,
+      count: uint32(count),
+    })),
     latency: withoutEmptyEnd(latency).map(uint32),
     latencyLower: withoutEmptyEnd(latencyLower).map(uint32),
   };
@@ -105,6 +118,7 @@ function outboundFromWire(message: ServiceMessage): OutboundTraffic {
     service: message.service,
     seconds: clampReportSeconds(message.seconds),
     endpoints,
+    late: message.late,
     requests: requestsIn(message, endpoints),
     source: message.source,
     retries: message.retries,
@@ -123,6 +137,7 @@ function inboundFromWire(message: ServiceMessage): InboundTraffic {
     service: message.service,
     seconds: clampReportSeconds(message.seconds),
     endpoints,
+    late: message.late,
     requests: requestsIn(message, endpoints),
     callers: message.callers,
   };
@@ -140,6 +155,7 @@ function endpointFromWire(message: EndpointMessage): EndpointTraffic {
     inFlight: message.inFlight,
     ejectedBy: message.ejectedBy,
     connections: message.connections && connectionsFromWire(message.connections),
+    retried: message.retried.length === 0 ? undefined : message.retried.map(requestsFromWire),
   };
 }
 
@@ -198,7 +214,7 @@ function requestsFromWire(row: RequestMessage): RequestCount {
 }
 
 export const trafficCodec: TrafficCodec = {
-  *encode(sums) {
+  *encode(sums, sentAtMs) {
     let services: ServiceTraffic[] = [];
     let endpointCount = 0;
     for (const sum of sums) {
@@ -206,17 +222,19 @@ export const trafficCodec: TrafficCodec = {
         ? sum.callers.flatMap(({ id, grpcPaths = [] }) => (grpcPaths.length > 1 ? grpcPaths : id))
         : sum.routes;
       const connectionRows = sum.endpoints.filter(({ connections }) => connections);
-      const size =
-        sum.endpoints.length + connectionRows.length + otherRows.length + 2 * sum.requests.length;
+      const size = sum.endpoints.reduce(
+        (rows, { retried }) => rows + 1 + (retried?.length ?? 0),
+        connectionRows.length + otherRows.length + 2 * sum.requests.length,
+      );
       if (services.length > 0 && endpointCount + size > MAX_ENDPOINTS_A_MESSAGE) {
-        yield TrafficReport.encode(trafficToWire(services)).finish();
+        yield TrafficReport.encode(trafficToWire(services, sentAtMs)).finish();
         services = [];
         endpointCount = 0;
       }
       services.push(sum);
       endpointCount += size;
     }
-    if (services.length > 0) yield TrafficReport.encode(trafficToWire(services)).finish();
+    if (services.length > 0) yield TrafficReport.encode(trafficToWire(services, sentAtMs)).finish();
   },
   decode(bytes) {
     try {
@@ -224,9 +242,9 @@ export const trafficCodec: TrafficCodec = {
       const unknown = message.unknown.map(
         (one): OutboundTraffic => ({ ...outboundFromWire(one), isUnknown: true }),
       );
-      return [...trafficFromWire(message), ...unknown];
+      return { sums: [...trafficFromWire(message), ...unknown], sentAtMs: message.sentAtMs };
     } catch {
-      return [];
+      return { sums: [] };
     }
   },
 };

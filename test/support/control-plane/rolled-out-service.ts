@@ -43,6 +43,7 @@ export function aRolloutService(...versions: string[]) {
   const { rollouts } = plane.access;
   const service = {
     plane,
+    clock,
     versions,
     /** Whether the instances are pods of one Kubernetes Deployment. */
     isDeployment: false,

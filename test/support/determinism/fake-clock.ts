@@ -30,6 +30,12 @@ export class FakeClock implements Clock {
     };
   }
 
+  /** Lets time pass without running a task, as SIGSTOP does. The overdue tasks run at the next `advance`. */
+  pause(forMs: number): void {
+    this.#nowMs += forMs;
+    for (const entry of this.#tasks) entry.dueMs = Math.max(entry.dueMs, this.#nowMs);
+  }
+
   advance(byMs: number): void {
     const untilMs = this.#nowMs + byMs;
     for (let next = this.#tasks[0]; next && next.dueMs <= untilMs; next = this.#tasks[0]) {

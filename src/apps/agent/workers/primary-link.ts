@@ -54,8 +54,8 @@ export class PrimaryLink implements Uplink {
     this.#send({ type: "busy", key, sequence: 0, counts: [[endpoint, 0]] });
   }
 
-  reportTraffic(take: () => readonly ServiceTraffic[]): void {
-    this.#send({ type: "traffic", traffic: take() });
+  reportTraffic(traffic: readonly ServiceTraffic[]): void {
+    this.#send({ type: "traffic", traffic });
   }
 
   reportDemand(): void {

@@ -94,8 +94,9 @@ export class SharedWatch {
     else if (message.type === "failovers") this.#failovers.set(view, message.reports);
     else if (message.type === "backup-moves") this.#backupMoves.set(view, message.reports);
     else if (message.type === "traffic") {
-      if (watch.state.isConnected) watch.reportTraffic(() => message.traffic);
-      else this.#open.onReportsDropped?.(message.traffic.length);
+      watch.reportTraffic(message.traffic);
+      if (!watch.state.isConnected)
+        this.#open.onReportsDropped?.(message.traffic.filter(({ isServed }) => isServed).length);
     } else if (message.type === "demand")
       send({ type: "shares", shares: this.#sharesOf(view, message.demands) });
     else if (message.type === "busy") {
@@ -165,7 +166,7 @@ export class SharedWatch {
       stop: () => watch.stop(),
       subscribe: (namespace, service) => watch.subscribe(namespace, service),
       unsubscribe: (namespace, service) => watch.unsubscribe(namespace, service),
-      reportTraffic: (take) => watch.reportTraffic(take),
+      reportTraffic: (traffic) => watch.reportTraffic(traffic),
       becameIdle: (key, endpoint) => watch.reportRequests(key, [endpoint]),
       shareFailovers: (own) => mergeFailovers([own, ...this.#failovers.values()].flat()),
       shareBackupMoves: (own) => mergeBackupMoves([own, ...this.#backupMoves.values()].flat()),

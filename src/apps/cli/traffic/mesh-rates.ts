@@ -79,7 +79,10 @@ function withRetries(traffic: Stats) {
   return { ...rates(traffic), retriesPerSecond: traffic?.retriesPerSecond ?? 0 };
 }
 
-function rates(traffic: Stats): TrafficRates {
+/** The causes of the attempts that failed and were retried. Absent if there were none. */
+export type RetriedCauses = Partial<Pick<NonNullable<Stats>, "retried">>;
+
+function rates(traffic: Stats): TrafficRates & RetriedCauses {
   const { perSecond: requestsPerSecond = 0, failedShare = 0, inFlight = 0 } = traffic ?? {};
   return {
     requestsPerSecond,
@@ -88,5 +91,6 @@ function rates(traffic: Stats): TrafficRates {
     p95Ms: traffic?.p95Ms ?? null,
     p99Ms: traffic?.p99Ms ?? null,
     inFlight,
+    ...(traffic?.retried.length && { retried: traffic.retried }),
   };
 }

@@ -6,13 +6,14 @@ import {
   type MeshServiceDetail,
   type MeshServiceStats,
   type RequestOutcomes,
+  type RetriedCauses,
   withRequestRates,
 } from "./mesh-rates.ts";
 import type { TrafficRates } from "./traffic-rates.ts";
 import { RATE_COLUMNS, rateText } from "./traffic-table.ts";
 
 /** A service, or one of its instances. */
-interface Row extends TrafficRates {
+interface Row extends TrafficRates, RetriedCauses {
   readonly name: string;
   /** For a service, the serving and total instance counts; for an instance, its state. */
   readonly instances: string;
@@ -24,13 +25,16 @@ interface Row extends TrafficRates {
 /** The number of error causes that fit on one line. */
 const MAX_CAUSES = 2;
 
-const ERRORS: Column<{ readonly requests?: RequestOutcomes }> = {
+const ERRORS: Column<Pick<Row, "requests" | "retried">> = {
   title: "ERRORS",
-  text: ({ requests }) =>
-    (requests?.causes ?? [])
-      .slice(0, MAX_CAUSES)
-      .map((one) => `${shareText(one.share)} ${formatRequestResult(one)}`)
-      .join(", "),
+  text: ({ requests, retried = [] }) => {
+    const texts = (causes: typeof retried): string[] =>
+      causes.map((one) => `${shareText(one.share)} ${formatRequestResult(one)}`);
+    return [
+      ...texts(requests?.causes ?? []).slice(0, MAX_CAUSES),
+      ...texts(retried.slice(0, 1)).map((text) => `${text} (retried)`),
+    ].join(", ");
+  },
 };
 
 const RETRIES: Column<{ readonly retriesPerSecond?: number }> = {

@@ -13,7 +13,7 @@ type Stats = NonNullable<ServiceTrafficSummary["traffic"]>;
 function stats(perSecond: number, more: Partial<Stats> = {}): Stats {
   const latency = perSecond === 0 ? undefined : 4;
   const latencies = { p50Ms: latency, p95Ms: latency, p99Ms: latency };
-  const none = { failedShare: 0, refusedShare: 0, retriesPerSecond: 0, ejectedBy: 0 };
+  const none = { failedShare: 0, refusedShare: 0, retriesPerSecond: 0, ejectedBy: 0, retried: [] };
   return { perSecond, ...latencies, inFlight: 0.25, ...none, ...more };
 }
 
@@ -106,6 +106,13 @@ test("`weir stat` shows statistics per request instead of per attempt when the s
     "OPERATION REQ/S SUCCESS P50 P95 P99 ERRORS",
     "GET /a/:id 8 25 % 2ms 2ms 2ms 75 % refused by limit:all",
   ]);
+});
+
+test("`weir stat` names the cause of failures that retries hide", async () => {
+  const retried = [{ outcome: "server_error", cause: "INTERNAL", share: 0.2 }] as const;
+  cli.api.measured = [service("orders", 2, stats(10, { retried }))];
+  await cli.run("stat orders");
+  expect(cli.out).toContain("20 % INTERNAL (retried)");
 });
 
 test("`weir stat -o json` prints all statistics", async () => {

@@ -185,7 +185,7 @@ class GuardedWatch implements WatchSession {
    * Accepts reports of outbound traffic only for services that the agent may watch, and of inbound traffic only for
    * services that the agent may register.
    */
-  reportTraffic(traffic: readonly ServiceTraffic[]): void {
+  reportTraffic(traffic: readonly ServiceTraffic[], sentAtMs?: number): void {
     checkBatchLimit(traffic.length, "traffic.services");
     const allowed = traffic.filter((one) => {
       const key = serviceKey(one.namespace, one.service);
@@ -195,7 +195,10 @@ class GuardedWatch implements WatchSession {
       if (refusal !== undefined && this.#guard.rights.rules === undefined) throw refusal;
       return refusal === undefined;
     });
-    this.#session.reportTraffic(allowed.map((one) => this.#withOwnSource(one)));
+    this.#session.reportTraffic(
+      allowed.map((one) => this.#withOwnSource(one)),
+      sentAtMs,
+    );
   }
 
   /** The caller of an external service enforces its access rules, and may report their results for itself only. */

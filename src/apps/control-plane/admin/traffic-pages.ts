@@ -58,7 +58,7 @@ export function trafficPage(
 
 /**
  * Serves `/traffic?service=NAME`: one service's statistics by endpoint, caller and operation, and its history as rows
- * of `[Unix seconds, requests per second, failure ratio, p50 ms, p99 ms]`.
+ * of `[Unix seconds, requests per second, failure ratio, p50 ms, p99 ms]`. The rate is `null` where it is unknown.
  */
 export function serviceTrafficPage(
   traffic: MeshTraffic,
@@ -100,8 +100,10 @@ function callersAsJson(
 }
 
 function figuresAsJson({ traffic, requests, connections }: CurrentTrafficFigures): TrafficStatsRow {
+  const { retried, ...numbers } = traffic;
   return {
-    ...asJson(traffic),
+    ...asJson(numbers),
+    ...(retried.length > 0 && { retried: causesAsJson(retried) }),
     requests: requestsAsJson(requests),
     connections: connections && connectionsAsJson(connections),
   };
@@ -130,7 +132,7 @@ export function trendsPage(
   const nowMs = clock.nowMs();
   const trends = services.map(({ key }) => {
     const steps = store.of(key, nowMs)?.coarse.points(nowMs) ?? [];
-    const minutes: (readonly [perSecond: number, failedShare: number])[] = [];
+    const minutes: ReturnType<typeof minuteOf>[] = [];
     for (let end = steps.length; end > 0; end -= STEPS) {
       minutes.unshift(minuteOf(steps.slice(Math.max(0, end - STEPS), end)));
     }
@@ -139,14 +141,15 @@ export function trendsPage(
   return { status: 200, body: Object.fromEntries(trends.filter(([, all]) => all.length > 0)) };
 }
 
-function minuteOf(steps: readonly TrafficPoint[]): [perSecond: number, failedShare: number] {
+function minuteOf(steps: readonly TrafficPoint[]): [perSecond: number | null, failedShare: number] {
+  const knownCount = steps.filter(({ perSecond }) => perSecond !== undefined).length;
   let sum = 0;
   let failed = 0;
-  for (const { perSecond, failedShare } of steps) {
+  for (const { perSecond = 0, failedShare } of steps) {
     sum += perSecond;
     failed += perSecond * failedShare;
   }
-  return [roundForJson(sum / steps.length) ?? 0, roundForJson(sum === 0 ? 0 : failed / sum) ?? 0];
+  return [roundForJson(sum / knownCount), roundForJson(sum === 0 ? 0 : failed / sum) ?? 0];
 }
 
 function asJson<Of extends { [Name in keyof Of]: number | undefined }>(stats: Of): StatsJson<Of> {
@@ -158,14 +161,15 @@ function asJson<Of extends { [Name in keyof Of]: number | undefined }>(stats: Of
 function requestsAsJson(stats: RequestStats | undefined): RequestsRow | undefined {
   if (stats === undefined) return undefined;
   const { causes, ...numbers } = stats;
-  return {
-    ...asJson(numbers),
-    causes: causes.map((one) => ({
-      ...one,
-      share: roundForJson(one.share) ?? 0,
-      text: formatRequestResult(one),
-    })),
-  };
+  return { ...asJson(numbers), causes: causesAsJson(causes) };
+}
+
+function causesAsJson(causes: RequestStats["causes"]): RequestsRow["causes"] {
+  return causes.map((one) => ({
+    ...one,
+    share: roundForJson(one.share) ?? 0,
+    text: formatRequestResult(one),
+  }));
 }
 
 function asRow(
@@ -175,7 +179,7 @@ function asRow(
   const seconds = Math.round((bootMs + atMs) / 1_000);
   return [
     seconds,
-    roundForJson(perSecond) ?? 0,
+    roundForJson(perSecond),
     roundForJson(failedShare) ?? 0,
     roundForJson(p50Ms),
     roundForJson(p99Ms),

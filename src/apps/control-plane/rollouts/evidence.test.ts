@@ -36,6 +36,16 @@ describe("a step does not pass", () => {
     expect((await service.status()).step).toBe(1);
   });
 
+  test("a pause of the replica does not count towards a step", async () => {
+    const service = await aRollout({ stepTimeMs: 60_000 });
+    await service.run(50, EQUAL_TRAFFIC);
+    service.clock.pause(100_000);
+    await service.run(6, EQUAL_TRAFFIC);
+    expect((await service.status()).step).toBe(0);
+    await service.run(10, EQUAL_TRAFFIC);
+    expect((await service.status()).step).toBe(1);
+  });
+
   test("a rollout is not promoted if requests stop during its last step", async () => {
     const service = await aRollout({ steps: [50, 100] });
     await service.run(16, EQUAL_TRAFFIC);

@@ -81,6 +81,14 @@ export class FollowedRollout {
     this.spec = spec;
   }
 
+  /** Leaves out a pause of this replica, because a time in which nothing was observed proves nothing about a version. */
+  skip(pausedMs: number, nowMs: number): void {
+    this.traffic.skip(pausedMs, nowMs);
+    this.#polledAtMs = Math.min(nowMs, this.#polledAtMs + pausedMs);
+    for (const name of Object.keys(this.#sinceMs) as (keyof VersionDowntimes)[])
+      this.#sinceMs[name] = Math.min(nowMs, this.#sinceMs[name] + pausedMs);
+  }
+
   /** @param isComplete false while instances may exist that this replica does not list */
   poll(endpoints: readonly Endpoint[], nowMs: number, isComplete = true): InstanceFacts {
     const { spec } = this;

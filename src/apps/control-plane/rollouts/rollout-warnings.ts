@@ -71,7 +71,8 @@ function requestRateOf({ traffic, rollouts }: WarningSources, service: ServiceKe
   const stats = traffic.of(service);
   const sinceMs = Math.max(nowMs - RATE_WINDOW_MS, traffic.startedAtMs);
   const points = stats?.coarse.points(nowMs).filter(({ atMs }) => atMs >= sinceMs) ?? [];
-  const mean = points.reduce((sum, { perSecond }) => sum + perSecond / points.length, 0);
+  const rates = points.flatMap(({ perSecond }) => perSecond ?? []);
+  const mean = rates.reduce((sum, perSecond) => sum + perSecond / rates.length, 0);
   const ofStep = rollouts.followed.get(service)?.traffic.perSecond(nowMs) ?? 0;
   return Math.max(mean, ofStep, stats?.figures(nowMs).requests?.perSecond ?? 0);
 }

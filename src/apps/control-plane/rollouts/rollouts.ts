@@ -13,6 +13,7 @@ import type { Log } from "../../../shared/log/log.ts";
 import type { LeaderElection } from "../../../shared/nats/leadership.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { repeatEvery } from "../../../shared/timing/repeat.ts";
+import { MAX_DELAY_MS } from "../../../telemetry/core/late-reports.ts";
 import { POLICY, type PolicySpec } from "../policies/policy-kind.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { ResourceDelivery } from "../resources/delivery.ts";
@@ -89,7 +90,13 @@ export class Rollouts {
 
   /** @returns a function that stops the polling */
   start(): () => void {
+    let polledAtMs = this.clock.nowMs();
     const end = repeatEvery(this.clock, POLL_MS, () => {
+      const nowMs = this.clock.nowMs();
+      const overdueMs = nowMs - polledAtMs - POLL_MS;
+      polledAtMs = nowMs;
+      if (overdueMs > MAX_DELAY_MS)
+        for (const rollout of this.followed.values()) rollout.skip(overdueMs, nowMs);
       for (const service of this.followed.keys()) this.#observeLate(service);
       const open = [...this.followed].filter(
         ([, { spec }]) => !isRolloutFinished(spec) || spec.from,

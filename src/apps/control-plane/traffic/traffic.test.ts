@@ -38,7 +38,7 @@ test("replicas share their agents' traffic reports, and count each report once",
   await pair.pass(9_000);
   const countedBy = ({ traffic }: ControlPlane): number => {
     const points = traffic.of(ORDERS)?.fine.points(pair.clock.nowMs()) ?? [];
-    return points.reduce((sum, { perSecond }) => sum + perSecond, 0);
+    return points.reduce((sum, { perSecond = 0 }) => sum + perSecond, 0);
   };
   expect(planes.map(countedBy)).toEqual([20, 20]);
   for (const { traffic } of planes) {
@@ -68,7 +68,7 @@ test("in a fleet with too many busy instances, services keep exact totals, and f
   }
   await pair.pass(2_000);
   const points = two.traffic.of(first)?.fine.points(pair.clock.nowMs()) ?? [];
-  expect(points.reduce((sum, { perSecond }) => sum + perSecond, 0)).toBe(800);
+  expect(points.reduce((sum, { perSecond = 0 }) => sum + perSecond, 0)).toBe(800);
   // The second replica's own rows would show only half of the calls.
   expect(instancesOf(first)).toEqual([]);
   expect(instancesOf(followed)).toHaveLength(100);

@@ -5,7 +5,8 @@ import { splitImportKey } from "../../../shared/core/regions.ts";
 import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { repeatEvery } from "../../../shared/timing/repeat.ts";
-import type { RowDropsOf } from "../../../telemetry/core/bounded-table.ts";
+import { BoundedTable, type RowDropsOf } from "../../../telemetry/core/bounded-table.ts";
+import { delayedBy, MAX_DELAY_MS, ReportDelays } from "../../../telemetry/core/late-reports.ts";
 import { hasNoInstanceFailure } from "../../../telemetry/core/request-rows.ts";
 import type { ServiceTrafficStats } from "../../../telemetry/core/service-traffic-stats.ts";
 import { BudgetedTally } from "../../../telemetry/core/traffic-budget.ts";
@@ -22,7 +23,13 @@ import type { TopicPeers } from "../topic.ts";
 /** How often agents' reports are summed and sent to the other replicas. */
 const SHARE_MS = 1_000;
 
-/** Receives each replica's traffic totals, as counted by callers and by serving instances. */
+/** After a pause, this replica takes about this long to read the reports that have piled up in its sockets. */
+const CATCH_UP_MS = 500;
+
+/** Far more replicas than a cluster has. */
+const MAX_PEERS = 100;
+
+/** Receives each replica's current traffic totals, as counted by callers and by serving instances. */
 export interface TrafficListener {
   /** Such a service keeps all of its rows, however large the fleet is. */
   needsInstancesOf(key: ServiceKey): boolean;
@@ -46,7 +53,13 @@ export class MeshTraffic {
   readonly #peers: TrafficPeers | undefined;
   readonly #own: BudgetedTally;
   readonly #unreported = new UnreportedTrafficFinder();
+  readonly #lateUnreported = new UnreportedTrafficFinder();
   readonly #listeners: TrafficListener[] = [];
+  readonly #peerDelays = new BoundedTable<ReportDelays>(MAX_PEERS, "evict");
+  /** Added to the monotonic time for peers, which would take a clock that restarts with the process for a delay. */
+  readonly #clockOriginMs: number;
+  #ranAtMs: number | undefined;
+  #pause: { readonly lengthMs: number; readonly endedAtMs: number } | undefined;
 
   /** @param peers `undefined` for a standalone replica */
   constructor(
@@ -67,6 +80,7 @@ export class MeshTraffic {
     this.#registry = registry;
     this.clock = clock;
     this.startedAtMs = clock.nowMs();
+    this.#clockOriginMs = clock.wallMs() - this.startedAtMs;
     this.#replicaId = replicaId;
     this.#peers = peers;
   }
@@ -83,11 +97,11 @@ export class MeshTraffic {
     };
   }
 
-  reported(traffic: ServiceTraffic): void {
+  reported(given: ServiceTraffic): void {
+    const nowMs = this.clock.nowMs();
+    const traffic = given.late ? given : delayedBy(given, this.#pauseDelayMs(nowMs));
     this.#own.add(
-      isToUnknownService(traffic)
-        ? this.store.unknown.bounded(traffic, this.clock.nowMs())
-        : traffic,
+      isToUnknownService(traffic) ? this.store.unknown.bounded(traffic, nowMs) : traffic,
     );
   }
 
@@ -111,10 +125,16 @@ export class MeshTraffic {
 
   /** Records the traffic sums of other replicas. @returns a function that unsubscribes */
   #hear({ bus, subjects, codec, unreadable }: TrafficPeers): () => void {
-    const subscription = bus.subscribe(subjects.all("traffic"), ({ payload }) => {
-      const sums = codec.decode(payload);
+    const subscription = bus.subscribe(subjects.all("traffic"), ({ subject, payload }) => {
+      const { sums, sentAtMs } = codec.decode(payload);
       if (sums.length === 0 && payload.length > 0) unreadable?.("traffic");
-      this.#record(sums, false);
+      const nowMs = this.clock.nowMs();
+      const delays = this.#peerDelays.use(subject, () => new ReportDelays(), nowMs);
+      const delayMs = delays?.of(sentAtMs, nowMs) || this.#pauseDelayMs(nowMs);
+      this.#record(
+        sums.map((sum) => delayedBy(sum, delayMs)),
+        false,
+      );
     });
     return () => subscription.close();
   }
@@ -126,17 +146,38 @@ export class MeshTraffic {
     this.store.forgetSilent(this.clock.nowMs(), exists, this.#registry.retentionMs);
   }
 
+  /**
+   * Notices a pause of this process, during which reports were lost or have piled up.
+   * @returns the pause's length while those reports arrive, and otherwise 0
+   */
+  #pauseDelayMs(nowMs: number): number {
+    const lengthMs = nowMs - (this.#ranAtMs ?? nowMs);
+    if (lengthMs > SHARE_MS + MAX_DELAY_MS) {
+      this.#ranAtMs = nowMs;
+      this.#pause = { lengthMs, endedAtMs: nowMs };
+      this.store.addGap({ beganAgoMs: lengthMs, endedAgoMs: 0 }, nowMs);
+    }
+    return this.#pause && nowMs - this.#pause.endedAtMs <= CATCH_UP_MS ? this.#pause.lengthMs : 0;
+  }
+
   #share(): void {
     const nowMs = this.clock.nowMs();
-    const sums = this.#own.take(nowMs);
+    const delayMs = this.#pauseDelayMs(nowMs);
+    // The second that ends now lacks the reports that were taken for the pause's backlog.
+    if (this.#pause && (this.#ranAtMs ?? 0) - this.#pause.endedAtMs <= CATCH_UP_MS)
+      this.store.addGap({ beganAgoMs: 0, endedAgoMs: 0 }, nowMs);
+    this.#ranAtMs = nowMs;
+    const sums = this.#own.take(nowMs).map((sum) => (sum.late ? sum : delayedBy(sum, delayMs)));
     this.#record(sums, true);
-    for (const rest of this.#unreported.take(nowMs))
+    const unreported = this.#unreported.take(nowMs).map((rest) => delayedBy(rest, delayMs));
+    for (const rest of [...unreported, ...this.#lateUnreported.take(nowMs)])
       this.store.record(rest, rest.isOwn ? "without-attempts" : "none", nowMs);
     this.store.secondPassed(nowMs);
     if (this.#peers === undefined || sums.length === 0) return;
     const { bus, subjects, codec } = this.#peers;
     const subject = subjects.of("traffic", this.#replicaId);
-    for (const message of codec.encode(sums)) bus.publish(subject, message);
+    for (const message of codec.encode(sums, this.#clockOriginMs + nowMs))
+      bus.publish(subject, message);
   }
 
   /** Keeps a service in the registry while its callers still fail to find an instance. */
@@ -157,7 +198,8 @@ export class MeshTraffic {
       }
       this.store.record(sum, isOwn ? "all" : "none", nowMs);
       if (!sum.isServed) this.#noteMissed(sum);
-      this.#unreported.add(sum, nowMs, isOwn);
+      (sum.late ? this.#lateUnreported : this.#unreported).add(sum, nowMs, isOwn);
+      if (sum.late) continue;
       for (const listener of this.#listeners) listener.reported(sum);
     }
   }

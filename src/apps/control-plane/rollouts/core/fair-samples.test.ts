@@ -36,7 +36,9 @@ function judge(fresh: readonly Requests[], old: readonly Requests[] = [USUAL]) {
     const [bytes] = trafficCodec.encode([
       aTrafficReport({ endpoints: [{}], requests: counter.take() }),
     ]);
-    for (const [, samples] of trafficCodec.decode(bytes as Uint8Array).flatMap(samplesByInstance))
+    for (const [, samples] of trafficCodec
+      .decode(bytes as Uint8Array)
+      .sums.flatMap(samplesByInstance))
       traffic.add({ side: "callers", version, samples, isWarm: true }, 0);
   }
   return traffic.compare({ ...DEFAULT_SETTINGS, baseline: undefined, needsEach: false }, 0).verdict

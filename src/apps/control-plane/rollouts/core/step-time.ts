@@ -26,6 +26,11 @@ export class StepTimer {
     this.#answeredAtMs = nowMs;
   }
 
+  /** Leaves out a period in which no report was read. */
+  skip(pausedMs: number): void {
+    this.#answeredAtMs += pausedMs;
+  }
+
   hasStopped(nowMs: number): boolean {
     return nowMs - this.#answeredAtMs > this.#maxGapMs;
   }

@@ -107,7 +107,8 @@ interface SideSamples {
 }
 
 export class StepTraffic {
-  readonly sinceMs: number;
+  /** The start of the step, moved forward by the pauses of this replica. */
+  sinceMs: number;
   readonly time: StepTimer;
   readonly #stepTimeMs: number;
   readonly #all = noCounts();
@@ -125,6 +126,13 @@ export class StepTraffic {
     this.time = new StepTimer(stepTimeMs, nowMs);
     this.#stepTimeMs = stepTimeMs;
     this.#recent = new SlidingWindow(LAST_MINUTE, nowMs);
+  }
+
+  /** Leaves out a period in which no report was read, which would otherwise pass for a time without requests. */
+  skip(pausedMs: number, nowMs: number): void {
+    const skippedMs = Math.min(pausedMs, nowMs - this.sinceMs);
+    this.sinceMs += skippedMs;
+    this.time.skip(skippedMs);
   }
 
   /** The number of requests that each version has had in this step. */
