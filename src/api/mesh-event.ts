@@ -4,11 +4,13 @@ import type { ResourceName } from "../shared/core/resource.ts";
 /**
  * `silent`: an instance's lease ran out, but the instance is kept. `frozen` and `thawed`: lease expiry was suspended or
  * resumed, for one service or for all. `to-backup` and `from-backup`: callers moved a service's requests to a backup, or
- * back. `applied` and `deleted`: a resource has changed.
+ * back. `applied` and `deleted`: a resource has changed. `crashed`: an instance was removed because its application ended
+ * with an error code or by a signal, without being asked to. `replica-lost`: a replica fell silent without a goodbye.
  */
 export type MeshEventKind =
   | RemovalReason
   | "joined"
+  | "crashed"
   | "healthy"
   | "unhealthy"
   | "silent"
@@ -19,9 +21,12 @@ export type MeshEventKind =
   | "to-backup"
   | "from-backup"
   | "applied"
-  | "deleted";
+  | "deleted"
+  | "replica-restarted"
+  | "replica-stopped"
+  | "replica-lost";
 
-/** A change to one instance, to lease expiry for many instances, to the use of a service's backup, or to a resource. */
+/** A change to one instance, to lease expiry for many instances, to the use of a service's backup, to a resource, or to a replica. */
 export interface MeshEvent {
   /** A sequence number that starts at 0 when the replica starts. */
   readonly number: number;
@@ -37,7 +42,7 @@ export interface MeshEvent {
   readonly address: string;
   /** The instance's lease duration; 0 if the event applies to a whole service. */
   readonly leaseMs: number;
-  /** Why lease expiry is frozen, which caller moved its requests and why, or who changed a resource; otherwise `""`. */
+  /** What the kind does not tell, such as an exit code, the result of a health check, or who changed a resource; or `""`. */
   readonly reason: string;
   /** Present only in `applied` and `deleted` events. */
   readonly resource?: ResourceName;

@@ -1,3 +1,4 @@
+import type { ApplicationExit } from "../shared/core/application-exit.ts";
 import { joinHostPort } from "../shared/core/host-port.ts";
 import type { InstanceReport, ProtocolMismatch } from "../shared/core/status-report.ts";
 import type { ProbeTarget } from "../shared/probe/prober.ts";
@@ -11,9 +12,11 @@ export function buildInstanceReport(
   { key, registrationId, status, health, detail }: RegistrationView,
   check: LastCheck | undefined,
   protocolMismatch: ProtocolMismatch | undefined,
+  exit?: ApplicationExit,
 ): InstanceReport | undefined {
   const isPassing = health === "healthy";
-  if (!LISTED_STATUSES.includes(status) || (isPassing && check === undefined)) return undefined;
+  if (!LISTED_STATUSES.includes(status) || (isPassing && check === undefined && !exit))
+    return undefined;
   // An application can override the result of its health check through the library.
   const isOverridden = check === undefined || check.health !== health;
   const separator = key.lastIndexOf("/");
@@ -25,6 +28,7 @@ export function buildInstanceReport(
       ? { target: "", isPassing, result: detail }
       : { target: describeTarget(check.target), isPassing, result: check.detail ?? detail },
     protocolMismatch,
+    exit,
   };
 }
 

@@ -16,6 +16,7 @@ import { createEndpointSaver } from "../client/state-saver.ts";
 import type { AgentHello } from "../client/watch-source.ts";
 import type { MeshIdentity } from "../identity/mesh-identity.ts";
 import { routeTable } from "../routing/core/match.ts";
+import type { ApplicationExit } from "../shared/core/application-exit.ts";
 import type { BackupMoveReport } from "../shared/core/backup-move.ts";
 import type { Address, Health } from "../shared/core/instance.ts";
 import { type ServiceKey, serviceKey } from "../shared/core/names.ts";
@@ -124,6 +125,7 @@ export class DataPlane {
   #registrations: RegistrationClient | undefined;
   readonly #traffic = new TrafficReporter();
   readonly #moveReporter: BackupMoveReporter;
+  #exit: ApplicationExit | undefined;
   #backupMoves: readonly BackupMoveReport[] = [];
   #hasReportedEarly = false;
   readonly #failoverMonitor: FailoverMonitor;
@@ -290,7 +292,9 @@ export class DataPlane {
       const sent = this.#traffic.take(this.table.upstreams(), this.#gateway() ?? this.#source());
       if (!this.connection.isConnected) onReportsDropped(served.length);
       const all = [...sent, ...served, ...callers];
-      this.#watch?.reportTraffic(this.#options.config.operations ? all : all.map(withoutOperations));
+      this.#watch?.reportTraffic(
+        this.#options.config.operations ? all : all.map(withoutOperations),
+      );
       this.#watch?.reportDemand(() => limits.takeDemand());
       this.reviewBackupMoves();
       this.table.review(clock.nowMs());
@@ -385,6 +389,12 @@ export class DataPlane {
     this.#registrations?.healthChanged(key, health, detail);
     this.security?.directAccess.healthChanged(key);
     if (health === "unhealthy") this.#reportStatusEarly();
+  }
+
+  /** Tells the control plane how the application of all instances has ended. Call it before they are deregistered. */
+  reportExit(exit: ApplicationExit): void {
+    this.#exit = exit;
+    this.#announced?.watch.reportStatus(() => this.#status());
   }
 
   /** Deregisters one instance. Resolves when a server has confirmed it, or after 2 s. */
@@ -483,6 +493,7 @@ export class DataPlane {
             view,
             this.#monitor.lastCheckOf(view.key),
             status?.mismatchOf(view.key),
+            this.#exit,
           ) ?? [],
       ),
       closedPorts: status?.closedPorts() ?? [],

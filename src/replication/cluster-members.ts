@@ -28,6 +28,8 @@ export class ClusterMembers {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #listeners: MemberEvents[] = [];
+  /** Each observer learns of the changes of the other replicas. */
+  readonly observers = new Set<(change: MembershipChange["kind"], replicaId: string) => void>();
   #wasConnected = false;
 
   constructor(self: ReplicaRun, clock: Clock, log: Log, retentionMs?: number) {
@@ -127,6 +129,8 @@ export class ClusterMembers {
     for (const change of changes) {
       this.#say(change);
       this.#follow(change);
+      if ("member" in change)
+        for (const observe of this.observers) observe(change.kind, change.member.replicaId);
     }
   }
 

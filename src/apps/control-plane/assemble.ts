@@ -159,6 +159,8 @@ export function assembleReplica(
   registry.observe(discovery);
   if (cluster !== undefined) registry.observe(partitionRepublisher(registry.records, discovery));
   const events = new MeshEvents(clock);
+  if (loaded.header !== undefined) events.replicaChanged("restarted", replicaId);
+  members.observers.add((change, id) => events.replicaChanged(change, id));
   registry.observe(events);
   registry.observe(memory);
   const others = othersOf(options, cluster);
@@ -293,6 +295,7 @@ function statusReportsOf(
     drops,
     peers: options.cluster,
     onBackupMove: (agentId, move, former) => events.backupMoveReported(agentId, move, former),
+    onInstance: (report) => events.instanceReported(report),
   });
 }
 

@@ -11,6 +11,10 @@ interface EventText {
 const TEXTS: Readonly<Record<string, EventText>> = {
   healthy: { urgency: "fine", word: "Healthy", cause: "the health check passes again" },
   unhealthy: { urgency: "error", word: "Unhealthy", cause: "the health check failed" },
+  crashed: { urgency: "error", word: "Crashed", cause: "" },
+  "replica-restarted": { urgency: "notice", word: "Replica restarted", cause: "" },
+  "replica-stopped": { urgency: "notice", word: "Replica stopped", cause: "" },
+  "replica-lost": { urgency: "error", word: "Replica lost", cause: "" },
   draining: {
     urgency: "notice",
     word: "Draining",
@@ -45,7 +49,8 @@ export function describeEvent({ kind, address, leaseMs, reason }: MeshEvent): Ev
   if (kind === "applied") return { urgency: "notice", word: "Applied", cause: reason };
   if (kind === "deleted") return { urgency: "notice", word: "Deleted", cause: reason };
   // A newer server may send event kinds that this page does not know.
-  return TEXTS[kind] ?? { urgency: "notice", word: kind, cause: reason };
+  const text = TEXTS[kind] ?? { urgency: "notice", word: kind, cause: "" };
+  return { ...text, cause: [text.cause, reason].filter((part) => part !== "").join(": ") };
 }
 
 /** Whether an event is an error or a warning, as opposed to a routine part of a deployment. */

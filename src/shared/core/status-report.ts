@@ -1,4 +1,5 @@
 /** The status that agents report to the control plane. `proto/weir/v1/status.proto` documents the fields. */
+import type { ApplicationExit } from "./application-exit.ts";
 import { type BackupMoveReport, compareMoves } from "./backup-move.ts";
 import { printableAscii, truncateText } from "./text.ts";
 
@@ -24,6 +25,7 @@ export interface InstanceReport {
   readonly registrationId: string;
   readonly healthCheck?: HealthCheckReport | undefined;
   readonly protocolMismatch?: ProtocolMismatch | undefined;
+  readonly exit?: ApplicationExit | undefined;
 }
 
 export interface ClosedPort {
@@ -222,7 +224,7 @@ function sanitizeMove(move: BackupMoveReport): BackupMoveReport {
 }
 
 function sanitizeInstance(report: InstanceReport): InstanceReport {
-  const { healthCheck: check, protocolMismatch: mismatch } = report;
+  const { healthCheck: check, protocolMismatch: mismatch, exit } = report;
   return {
     service: report.service,
     instanceId: sanitizeText(report.instanceId),
@@ -233,6 +235,7 @@ function sanitizeInstance(report: InstanceReport): InstanceReport {
       result: sanitizeText(check.result),
     },
     protocolMismatch: mismatch && { ...mismatch, evidence: sanitizeText(mismatch.evidence) },
+    exit: exit && { code: exit.code, signal: sanitizeText(exit.signal) },
   };
 }
 

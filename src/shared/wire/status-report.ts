@@ -30,7 +30,8 @@ export function reportedStatusToWire(status: ReportedStatus): wire.GetReportedSt
 function instanceToWire({
   healthCheck,
   protocolMismatch,
+  exit,
   ...ids
 }: InstanceReport): wire.InstanceReport {
-  return { ...ids, healthCheck, protocolMismatch };
+  return { ...ids, healthCheck, protocolMismatch, exit };
 }

@@ -1,4 +1,5 @@
 import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
+import { type ApplicationExit, describeExit, isCrash } from "../../../shared/core/application-exit.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
@@ -28,6 +29,8 @@ export interface RunningAgent {
    * @throws MeshError if the settings cannot be applied; the previous ones then stay in effect
    */
   reload(wanted: ApplicationConfig & { readonly role: string }): Promise<SettingsReloadResult>;
+  /** Logs and reports that the application of the local instances has ended by itself. Call it before `leave`. */
+  applicationEnded(exit: ApplicationExit): void;
   /**
    * Drains and deregisters the local instances, but keeps serving requests.
    * @param limitMs 0 for instances that have exited, which also ends a running drain
@@ -79,6 +82,12 @@ export async function startApplication(
         security.reload();
         return application.reload(wanted, change);
       }),
+    applicationEnded(exit) {
+      // A command without instances is a job, whose exit code speaks for itself.
+      if (proxy.plane.instances().length === 0) return;
+      log[isCrash(exit) ? "error" : "info"]({}, describeExit(exit));
+      proxy.plane.reportExit(exit);
+    },
     leave: (limitMs) => changes.close().then(() => proxy.leave(limitMs)),
     stop: cleanup.close,
   };

@@ -65,7 +65,13 @@ export function configureAgentCommand(
         if (config.forwardSighup) started.signal("SIGHUP");
         return running.reload();
       },
-      async stop(signal = "SIGTERM") {
+      async stop(given) {
+        const { exit } = started;
+        const signal = given ?? "SIGTERM";
+        // With a shared terminal, Ctrl-C reaches only the program.
+        const isInterrupted = sharesTerminal && exit?.signal === "SIGINT";
+        if (given === undefined && exit !== undefined && !isInterrupted)
+          agent.applicationEnded(exit);
         // No caller gains from a drain that outlasts the program. The other calls report the errors.
         started.ended.then(() => agent.leave(0)).catch(() => undefined);
         await agent.leave(started.hasEnded ? 0 : undefined);

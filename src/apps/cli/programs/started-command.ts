@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { constants } from "node:os";
+import type { ApplicationExit } from "../../../shared/core/application-exit.ts";
 import { formatDuration } from "../../../shared/core/duration-text.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { StopSignal } from "../../../shared/core/signals.ts";
@@ -71,6 +72,14 @@ export class StartedCommand {
         resolve(code ?? (signal === null ? 1 : 128 + constants.signals[signal]));
       });
     });
+  }
+
+  /** `undefined` while the program runs. */
+  get exit(): ApplicationExit | undefined {
+    const { exitCode, signalCode } = this.#child;
+    return this.hasEnded
+      ? { code: Math.max(0, exitCode ?? 0), signal: signalCode ?? "" }
+      : undefined;
   }
 
   get hasEnded(): boolean {

@@ -5,7 +5,10 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
+import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import type { RegistrationId } from "../../../shared/core/names.ts";
+import { EMPTY_STATUS, type InstanceReport } from "../../../shared/core/status-report.ts";
+import type { ControlPlane } from "../start.ts";
 import { MeshEvents } from "./mesh-events.ts";
 
 test("each change of an instance's state produces one event, and a renewal produces none", async () => {
@@ -27,6 +30,73 @@ test("each change of an instance's state produces one event, and a renewal produ
   ]);
   expect(admin.events(2).map(({ number }) => number)).toEqual([6, 5]);
   expect(admin.events(1)[0]).toMatchObject({ service: "orders", address: "127.0.0.1:8080" });
+});
+
+function anAgentAt(plane: ControlPlane) {
+  const inbox = plane.statusReports.open("agent", "run");
+  const { registrationId } = aRegisterInput({ id: "a" }).instance;
+  let sequence = 0;
+  const report = (more: Partial<InstanceReport>): void => {
+    const instances = [{ service: "default/orders", instanceId: "a", registrationId, ...more }];
+    inbox.report({ ...EMPTY_STATUS, instances, sequence: ++sequence });
+  };
+  return { report, goodbye: () => inbox.closed(true) };
+}
+
+test.for([
+  [{ code: 0, signal: "SIGKILL" }, "crashed", "was ended by SIGKILL"],
+  [{ code: 137, signal: "" }, "crashed", "exited with code 137, which usually means SIGKILL"],
+  [{ code: 0, signal: "" }, "deregistered", "exited with code 0"],
+] as const)("every replica tells of the exit %j as %s", async ([exit, kind, text]) => {
+  const pair = new ReplicaPair();
+  const planes = [pair.start("one"), pair.start("two")] as const;
+  await pair.pass(3_000);
+  planes[0].replica.register(aRegisterInput({ id: "a" }));
+  await pair.pass(100);
+  void planes[0].replica.deregister(aLeaseKey("a"));
+  const agent = anAgentAt(planes[0]);
+  agent.report({ exit });
+  agent.goodbye();
+  await pair.pass(100);
+  for (const { admin } of planes)
+    expect(admin.events(9)).toMatchObject([
+      { kind, instance: "a", reason: `the application ${text}` },
+      { kind: "joined", reason: "" },
+    ]);
+});
+
+test("each unhealthy event keeps the result of its own health check, whichever arrives first", () => {
+  const plane = aControlPlane(new FakeClock());
+  const { report } = anAgentAt(plane);
+  const check = (isPassing: boolean, result: string) =>
+    report({ healthCheck: { target: "tcp://a:1", isPassing, result } });
+  let generation = 0;
+  const become = (health: "healthy" | "unhealthy") =>
+    plane.replica.register(aRegisterInput({ id: "a", generation: ++generation, health }));
+  become("healthy");
+  check(false, "refused");
+  become("unhealthy");
+  become("healthy");
+  check(true, "connected");
+  become("unhealthy");
+  for (const result of ["timed out", "reset"]) check(false, result);
+  const reasons = plane.admin.events(9).map(({ reason }) => reason);
+  expect(reasons.reverse()).toEqual(["", "refused (tcp://a:1)", "", "timed out (tcp://a:1)"]);
+});
+
+test("a replica that stops and returns leaves an event for each", async () => {
+  const pair = new ReplicaPair();
+  const [one, two] = [pair.start("one"), pair.start("two")];
+  await pair.pass(3_000);
+  const stopped = two.stop();
+  await pair.pass(5_000);
+  await stopped;
+  pair.start("two");
+  await pair.pass(2_000);
+  expect(one.admin.events(9)).toMatchObject([
+    { kind: "replica-restarted", reason: "the replica two has restarted", service: "" },
+    { kind: "replica-stopped" },
+  ]);
 });
 
 test("the event log records one event per scope when lease expiry is frozen, and one when it resumes", () => {

@@ -3,11 +3,15 @@ import { hlcWallMs } from "../../../registry/core/hlc.ts";
 import type { InstanceRecord } from "../../../registry/core/record.ts";
 import type { RegistryObserver } from "../../../registry/core/registry-listener.ts";
 import type { FrozenScope } from "../../../registry/core/self-preservation.ts";
+import type { MembershipChange } from "../../../replication/core/membership.ts";
+import { describeExit, isCrash } from "../../../shared/core/application-exit.ts";
 import type { BackupMoveReport } from "../../../shared/core/backup-move.ts";
 import type { EndpointState, RemovalReason } from "../../../shared/core/endpoint.ts";
 import { formatAddress, type Instance } from "../../../shared/core/instance.ts";
+import type { InstanceReport } from "../../../shared/core/status-report.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { BackupEvents } from "./backup-events.ts";
+import { type CheckFailure, ReportedCauses } from "./reported-causes.ts";
 import { type ChangedResource, ResourceEvents } from "./resource-events.ts";
 
 /** Enough for a deploy of a few hundred instances, each of which produces two to four events. */
@@ -20,6 +24,12 @@ const CHANGES: Readonly<Record<EndpointState, MeshEventKind>> = {
   draining: "draining",
 };
 
+const REPLICA_CHANGES: Partial<Record<MembershipChange["kind"], [MeshEventKind, string]>> = {
+  restarted: ["replica-restarted", "has restarted"],
+  left: ["replica-stopped", "has stopped"],
+  dead: ["replica-lost", "has crashed or is cut off"],
+};
+
 /** The strings of an event are formatted only when the event is read. */
 interface StoredMeshEvent {
   readonly number: number;
@@ -27,6 +37,8 @@ interface StoredMeshEvent {
   readonly kind: MeshEventKind;
   readonly instance?: Instance;
   readonly scope?: Pick<FrozenScope, "scope" | "reason">;
+  readonly failure?: CheckFailure;
+  readonly isRemoval?: boolean;
 }
 
 /** A log of the recent events of all replicas, since this replica started. */
@@ -37,6 +49,7 @@ export class MeshEvents implements RegistryObserver {
   readonly #events: StoredMeshEvent[] = [];
   readonly #backups: BackupEvents;
   readonly #resources: ResourceEvents;
+  readonly #causes = new ReportedCauses(MAX_EVENTS);
   #count = 0;
   #nextNumber = 0;
   #frozen: ReadonlyMap<string, FrozenScope> = new Map();
@@ -52,7 +65,10 @@ export class MeshEvents implements RegistryObserver {
   latest(count: number): MeshEvent[] {
     const next = this.#count % MAX_EVENTS;
     const ordered = [...this.#events.slice(next), ...this.#events.slice(0, next)];
-    const ofInstances = ordered.reverse().slice(0, count).map(asEvent);
+    const ofInstances = ordered
+      .reverse()
+      .slice(0, count)
+      .map((one) => this.#explained(one));
     return [...ofInstances, ...this.#backups.all(), ...this.#resources.all()]
       .sort((a, b) => b.number - a.number)
       .slice(0, Math.min(count, MAX_EVENTS));
@@ -70,6 +86,16 @@ export class MeshEvents implements RegistryObserver {
     this.#resources.changed(change, this.#clock.wallMs());
   }
 
+  instanceReported(report: InstanceReport): void {
+    this.#causes.reported(report);
+  }
+
+  replicaChanged(change: MembershipChange["kind"], replicaId: string): void {
+    const [kind, text] = REPLICA_CHANGES[change] ?? [];
+    if (kind === undefined) return;
+    this.#put({ kind, scope: { scope: "fleet", reason: `the replica ${replicaId} ${text}` } });
+  }
+
   upserted(record: InstanceRecord, former: EndpointState | undefined): void {
     const { state } = record.endpoint;
     if (former === undefined) {
@@ -79,8 +105,8 @@ export class MeshEvents implements RegistryObserver {
     else if (former !== state) this.#add(CHANGES[state], record);
   }
 
-  removed(record: InstanceRecord, reason: RemovalReason): void {
-    this.#add(reason, record);
+  removed({ instance }: InstanceRecord, reason: RemovalReason): void {
+    this.#put({ kind: reason, instance, isRemoval: true });
   }
 
   /** Logs an event when lease expiry freezes or resumes in a scope. @param scopes all currently frozen scopes */
@@ -96,10 +122,21 @@ export class MeshEvents implements RegistryObserver {
   }
 
   #add(kind: MeshEventKind, { instance }: InstanceRecord): void {
-    this.#put({ kind, instance });
+    const failure = kind === "unhealthy" && this.#causes.failureOf(instance);
+    this.#put({ kind, instance, ...(failure && { failure }) });
   }
 
-  #put(what: Pick<StoredMeshEvent, "kind" | "instance" | "scope">): void {
+  /** An exit is looked up when the event is read, because its report may arrive after the removal. */
+  #explained(stored: StoredMeshEvent): MeshEvent {
+    const { instance, failure, isRemoval } = stored;
+    const event = asEvent(stored);
+    if (failure !== undefined) return { ...event, reason: failure.result };
+    const exit = instance && isRemoval ? this.#causes.exitOf(instance) : undefined;
+    if (exit === undefined) return event;
+    return { ...event, kind: isCrash(exit) ? "crashed" : event.kind, reason: describeExit(exit) };
+  }
+
+  #put(what: Omit<StoredMeshEvent, "number" | "atMs">): void {
     this.#events[this.#count % MAX_EVENTS] = {
       ...what,
       number: this.#nextNumber++,

@@ -4,6 +4,7 @@ import {
   EMPTY_STATUS,
   type FailoverReport,
   hasInstanceProblem,
+  type InstanceReport,
   type LocalStatus,
   type StatusReport,
 } from "../../../shared/core/status-report.ts";
@@ -37,6 +38,7 @@ const sharedSchema = z.object({
         registrationId: text,
         healthCheck: z.object({ target: text, isPassing: z.boolean(), result: text }).optional(),
         protocolMismatch: z.object({ port: z.number(), evidence: text }).optional(),
+        exit: z.object({ code: z.number(), signal: text }).optional(),
       }),
     ),
     closedPorts: z.array(
@@ -110,6 +112,8 @@ export interface StatusReportsOptions {
     move: BackupMoveReport,
     former: BackupMoveReport | undefined,
   ) => void;
+  /** Receives each instance in a report from any replica. */
+  readonly onInstance?: (instance: InstanceReport) => void;
 }
 
 /** The latest status report of each agent at any replica. Reports bypass the registry, so they cause no endpoint updates. */
@@ -179,6 +183,10 @@ export class StatusReports {
       );
       this.#options.onBackupMove?.(message.agentId, move, known);
     }
+    for (const instance of message.report.instances) this.#options.onInstance?.(instance);
+    // The agent of an application that has ended says goodbye before the next round of sharing.
+    const isUrgent = inbox !== undefined && hasExit(message) && !hasExit(former?.message);
+    if (isUrgent) this.#topic.publish(message);
     this.#size += size;
     this.#entries.set(key, {
       message,
@@ -210,6 +218,10 @@ export class StatusReports {
 
 function keyOf({ agentId, runId }: Omit<AgentReport, "report">): string {
   return `${agentId} ${runId}`;
+}
+
+function hasExit(message: AgentReport | undefined): boolean {
+  return message?.report.instances.some(({ exit }) => exit !== undefined) === true;
 }
 
 function hasProblem({

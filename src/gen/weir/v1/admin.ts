@@ -741,6 +741,11 @@ export interface TrafficFigures {
    * service or caller.
    */
   ejectedBy: number;
+  /**
+   * Up to five causes of the failed attempts after which the request was tried again, most frequent first. Each share
+   * is a fraction of all attempts.
+   */
+  retried: RequestCause[];
 }
 
 /** The statistics of TCP connections and upgraded connections, such as WebSockets, over the last 10 to 20 seconds. */
@@ -3804,6 +3809,7 @@ function createBaseTrafficFigures(): TrafficFigures {
     inFlight: 0,
     retriesPerSecond: 0,
     ejectedBy: 0,
+    retried: [],
   };
 }
 
@@ -3835,6 +3841,9 @@ export const TrafficFigures: MessageFns<TrafficFigures> = {
     }
     if (message.ejectedBy !== 0) {
       writer.uint32(65).double(message.ejectedBy);
+    }
+    for (const v of message.retried) {
+      RequestCause.encode(v!, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -3922,6 +3931,14 @@ export const TrafficFigures: MessageFns<TrafficFigures> = {
             }
 
             message.ejectedBy = reader.double();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.retried.push(RequestCause.decode(reader, reader.uint32()));
             continue;
           }
         }

@@ -118,7 +118,19 @@ export interface InstanceReport {
     | HealthCheckReport
     | undefined;
   /** Set if a port is registered as HTTP but uses another protocol. */
-  protocolMismatch: ProtocolMismatch | undefined;
+  protocolMismatch:
+    | ProtocolMismatch
+    | undefined;
+  /** Set if the application has ended without being asked to. The agent sends this before it deregisters the instance. */
+  exit: ApplicationExit | undefined;
+}
+
+/** How an application has ended. */
+export interface ApplicationExit {
+  /** The exit code. The value is 0 after a signal. */
+  code: number;
+  /** The name of the signal that ended the application, such as `SIGKILL`. The field is empty if there was none. */
+  signal: string;
 }
 
 /** The target and the result of a health check. */
@@ -750,7 +762,14 @@ export const DockerProblem: MessageFns<DockerProblem> = {
 };
 
 function createBaseInstanceReport(): InstanceReport {
-  return { service: "", instanceId: "", registrationId: "", healthCheck: undefined, protocolMismatch: undefined };
+  return {
+    service: "",
+    instanceId: "",
+    registrationId: "",
+    healthCheck: undefined,
+    protocolMismatch: undefined,
+    exit: undefined,
+  };
 }
 
 export const InstanceReport: MessageFns<InstanceReport> = {
@@ -769,6 +788,9 @@ export const InstanceReport: MessageFns<InstanceReport> = {
     }
     if (message.protocolMismatch !== undefined) {
       ProtocolMismatch.encode(message.protocolMismatch, writer.uint32(42).fork()).join();
+    }
+    if (message.exit !== undefined) {
+      ApplicationExit.encode(message.exit, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -824,6 +846,71 @@ export const InstanceReport: MessageFns<InstanceReport> = {
             }
 
             message.protocolMismatch = ProtocolMismatch.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.exit = ApplicationExit.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseApplicationExit(): ApplicationExit {
+  return { code: 0, signal: "" };
+}
+
+export const ApplicationExit: MessageFns<ApplicationExit> = {
+  encode(message: ApplicationExit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.code !== 0) {
+      writer.uint32(8).uint32(message.code);
+    }
+    if (message.signal !== "") {
+      writer.uint32(18).string(message.signal);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ApplicationExit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseApplicationExit();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.code = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.signal = reader.string();
             continue;
           }
         }

@@ -57,6 +57,11 @@ export interface TrafficReport {
    * Agents report such calls in `services`.
    */
   unknown: ServiceTraffic[];
+  /**
+   * The time of sending, in milliseconds on the sender's monotonic clock. An agent counts from the moment at which it
+   * opened the stream. The receiver uses the value to recognise reports that were held up on their way.
+   */
+  sentAtMs?: number | undefined;
 }
 
 /** The traffic from one service to another service. */
@@ -99,6 +104,19 @@ export interface ServiceTraffic {
    * `in_flight`, `ejected_by` and `open` are added up like the counts.
    */
   seconds: number;
+  /**
+   * Set if the traffic is not that of the last seconds, for example because the agent was disconnected. Such traffic
+   * counts in metrics, but not in current statistics, alarms, rollouts or weights.
+   */
+  late: ReportPeriod | undefined;
+}
+
+/** A period in the past. It is relative to the time of sending, so that clocks need not agree. */
+export interface ReportPeriod {
+  /** The time since the period began, in milliseconds. */
+  beganAgoMs: number;
+  /** The time since the period ended, in milliseconds. */
+  endedAgoMs: number;
 }
 
 /** A count of requests that had the same result. */
@@ -178,7 +196,11 @@ export interface EndpointTraffic {
    */
   latencyLower: number[];
   /** The TCP connections and upgraded connections, such as WebSockets. The field is unset if there were none. */
-  connections: ConnectionTraffic | undefined;
+  connections:
+    | ConnectionTraffic
+    | undefined;
+  /** The attempts after which the request was tried again, by result. Only `outcome`, `cause` and `count` are set. */
+  retried: RequestCount[];
 }
 
 /** The TCP connections and upgraded connections to one endpoint. Each connection also counts as one attempt. */
@@ -229,7 +251,7 @@ export interface CallerTraffic {
 }
 
 function createBaseTrafficReport(): TrafficReport {
-  return { services: [], served: [], unknown: [] };
+  return { services: [], served: [], unknown: [], sentAtMs: undefined };
 }
 
 export const TrafficReport: MessageFns<TrafficReport> = {
@@ -242,6 +264,9 @@ export const TrafficReport: MessageFns<TrafficReport> = {
     }
     for (const v of message.unknown) {
       ServiceTraffic.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.sentAtMs !== undefined) {
+      writer.uint32(33).double(message.sentAtMs);
     }
     return writer;
   },
@@ -283,6 +308,14 @@ export const TrafficReport: MessageFns<TrafficReport> = {
             message.unknown.push(ServiceTraffic.decode(reader, reader.uint32()));
             continue;
           }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.sentAtMs = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -312,6 +345,7 @@ function createBaseServiceTraffic(): ServiceTraffic {
     countsRequests: false,
     hadInstances: false,
     seconds: 0,
+    late: undefined,
   };
 }
 
@@ -358,6 +392,9 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
     }
     if (message.seconds !== 0) {
       writer.uint32(264).uint32(message.seconds);
+    }
+    if (message.late !== undefined) {
+      ReportPeriod.encode(message.late, writer.uint32(274).fork()).join();
     }
     return writer;
   },
@@ -485,6 +522,71 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
             }
 
             message.seconds = reader.uint32();
+            continue;
+          }
+          case 34: {
+            if (tag !== 274) {
+              break;
+            }
+
+            message.late = ReportPeriod.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReportPeriod(): ReportPeriod {
+  return { beganAgoMs: 0, endedAgoMs: 0 };
+}
+
+export const ReportPeriod: MessageFns<ReportPeriod> = {
+  encode(message: ReportPeriod, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.beganAgoMs !== 0) {
+      writer.uint32(8).uint32(message.beganAgoMs);
+    }
+    if (message.endedAgoMs !== 0) {
+      writer.uint32(16).uint32(message.endedAgoMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReportPeriod {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReportPeriod();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.beganAgoMs = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.endedAgoMs = reader.uint32();
             continue;
           }
         }
@@ -749,6 +851,7 @@ function createBaseEndpointTraffic(): EndpointTraffic {
     refused: 0,
     latencyLower: [],
     connections: undefined,
+    retried: [],
   };
 }
 
@@ -794,6 +897,9 @@ export const EndpointTraffic: MessageFns<EndpointTraffic> = {
     }
     if (message.connections !== undefined) {
       ConnectionTraffic.encode(message.connections, writer.uint32(90).fork()).join();
+    }
+    for (const v of message.retried) {
+      RequestCount.encode(v!, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -917,6 +1023,14 @@ export const EndpointTraffic: MessageFns<EndpointTraffic> = {
             }
 
             message.connections = ConnectionTraffic.decode(reader, reader.uint32());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.retried.push(RequestCount.decode(reader, reader.uint32()));
             continue;
           }
         }
