@@ -1,8 +1,13 @@
 import type { SettingsReloadResult } from "../../shared/config/reload.ts";
 import type { CompatListenerAddresses } from "../../shared/core/compat-listeners.ts";
-import { runAgent } from "../agent/main.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
+import { pause } from "../../shared/timing/pause.ts";
+import { systemClock } from "../../shared/timing/system-clock.ts";
+import { type RunningAgent, runAgent } from "../agent/main.ts";
 import { runServer } from "../control-plane/main.ts";
 import type { DevConfig } from "./config.ts";
+
+const CONNECTION_POLL_MS = 20;
 
 export interface RunningDev {
   readonly server: {
@@ -11,11 +16,7 @@ export interface RunningDev {
     readonly compatListeners: CompatListenerAddresses;
     readonly isTls: boolean;
   };
-  readonly agent: {
-    readonly listenAddress: string;
-    readonly adminAddress: string;
-    readonly isTls: boolean;
-  };
+  readonly agent: Pick<RunningAgent, "listenAddress" | "adminAddress" | "movedPorts" | "isTls">;
   /** Rereads tokens and certificates, and applies the agent's new settings. @throws MeshError if a file is invalid */
   reload(wanted: DevConfig): Promise<SettingsReloadResult>;
   /** Stops the agent first, so that it can deregister. */
@@ -39,8 +40,10 @@ export async function runDev(
     const agent = await runAgent(
       { ...config.agent, controlPlane: [server.grpcAddress] },
       softwareVersion,
-      { signal },
+      // A script that starts everything at once may have given the default ports to another agent.
+      { signal, movesDefaultPorts: true },
     );
+    if (server.isInitialised) await checkAdmitted(agent, server.stateDir ?? "");
     return {
       server,
       agent,
@@ -57,4 +60,17 @@ export async function runDev(
     await server.stop();
     throw error;
   }
+}
+
+/** Waits for the agent's first attempt to connect to a secured control plane. @throws MeshError after stopping the agent */
+async function checkAdmitted(agent: RunningAgent, stateDir: string): Promise<void> {
+  while (!agent.connection.isConnected && agent.connection.problem === "")
+    await pause(systemClock, CONNECTION_POLL_MS);
+  if (agent.connection.isConnected) return;
+  await agent.stop();
+  throw new MeshError(
+    "INVALID_ARGUMENT",
+    `\`weir init\` has secured ${stateDir}, and the agent of \`weir dev\` cannot connect without an identity. ` +
+      `Run \`weir server --state-dir ${stateDir}\` instead, or give \`weir dev\` another --state-dir`,
+  );
 }

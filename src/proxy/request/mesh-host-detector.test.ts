@@ -50,7 +50,7 @@ const SERVICES = new Map([
 
 test.each([
   { where: "on a machine", host: "orders:8080", isService: true },
-  { where: "on a machine", host: "wiki", isService: false },
+  { where: "on a machine", host: "wiki", isService: true },
   { where: "on a machine", host: "web.edge", isService: false },
   { where: "in a pod", host: "orders:8080", isService: true },
   { where: "in a pod", host: "web.edge", isService: true },
@@ -196,6 +196,21 @@ test("a service name that also resolves in DNS bypasses the mesh, with one warni
   expect(names.isService("orders:9100")).toBe(false);
   await new Promise(setImmediate);
   expect(warnings).toEqual([expect.stringContaining("--upstream orders:9100")]);
+});
+
+test("on a machine, a name that nothing has yet stays in the mesh, until a host takes it", async () => {
+  const hosts: string[] = [];
+  const { names, clock } = namesOf(false, hosts, SERVICES);
+  expect([await names.isService("wiki"), names.hasLeft("wiki")]).toEqual([true, false]);
+  await new Promise(setImmediate);
+  hosts.push("wiki");
+  expect([await names.isService("wiki"), names.hasLeft("wiki")]).toEqual([false, true]);
+  // A failure of DNS does not move a real host into the mesh.
+  hosts.pop();
+  clock.advance(5_000);
+  void names.isService("wiki");
+  await new Promise(setImmediate);
+  expect(names.isService("wiki")).toBe(false);
 });
 
 test("while the control plane is down, a pod remembers which host names are mesh services", async () => {

@@ -55,6 +55,10 @@ interface Decision {
   /** The last definite answer. */
   isService: boolean | undefined;
   isClusterName: boolean;
+  /** On a machine: whether DNS has ever resolved the name; `undefined` before the first lookup. */
+  wasHost: boolean | undefined;
+  /** On a machine: whether calls were kept in the mesh for a service that did not exist yet. */
+  wasAwaited: boolean;
   named?: NamedService | undefined;
   atMs: number;
   pending: Promise<void> | undefined;
@@ -64,7 +68,8 @@ interface Decision {
 /**
  * Decides whether a host name that is not a declared upstream refers to a mesh service.
  * - In a pod, a Service's DNS names do, unless the Service selects only pods outside the mesh.
- * - On a machine, a short name does, unless DNS resolves it: the real host may have other ports.
+ * - On a machine, a short name does, unless DNS resolves it: the real host may have other ports. The service need not
+ *   exist yet, because a gRPC client that gets no connection waits for up to two minutes before it tries again.
  */
 export class MeshHostDetector {
   readonly #options: MeshHostDetectorOptions;
@@ -86,9 +91,12 @@ export class MeshHostDetector {
     const named = isCandidate && name !== "localhost" ? this.serviceOf(name) : undefined;
     if (named === undefined) return false;
     const decision = this.#decisionOf(name);
-    if (clock.nowMs() - decision.atMs >= REVIEW_AFTER_MS)
+    // A name that is neither a host nor a service may become either at any moment.
+    if (clock.nowMs() - decision.atMs >= REVIEW_AFTER_MS || isAwaited(decision))
       decision.pending ??= this.#review(decision, named, host);
     const decided = (): HostVerdict => {
+      decision.wasAwaited ||= isAwaited(decision);
+      if (isAwaited(decision)) return true;
       const found = decision.named ?? named;
       const isKnown =
         decision.isService === true || (decision.isClusterName && this.#hasInstances(found));
@@ -97,7 +105,9 @@ export class MeshHostDetector {
     };
     const hasAnswer =
       decision.isService !== undefined || (decision.atMs > -Infinity && this.#mayGuess);
-    return hasAnswer ? decided() : Promise.resolve(decision.pending).then(decided);
+    return hasAnswer && !isAwaited(decision)
+      ? decided()
+      : Promise.resolve(decision.pending).then(decided);
   }
 
   /** Whether a host that is outside the mesh may name a Kubernetes Service, whose next pod may have an agent. */
@@ -106,7 +116,13 @@ export class MeshHostDetector {
   }
 
   hasLeft(host: string): boolean {
-    const named = this.#options.isInPod ? this.serviceOf(hostName(host)) : undefined;
+    if (!this.#options.isInPod) {
+      const decision = this.#decisions.get(hostName(host));
+      if (decision?.wasAwaited !== true || decision.isService === true) return false;
+      void this.isService(host);
+      return decision.wasHost === true;
+    }
+    const named = this.serviceOf(hostName(host));
     return named !== undefined && this.#isOutside(named, host);
   }
 
@@ -165,6 +181,8 @@ export class MeshHostDetector {
     const decision: Decision = {
       isService: undefined,
       isClusterName: false,
+      wasHost: undefined,
+      wasAwaited: false,
       atMs: -Infinity,
       pending: undefined,
       wasReported: false,
@@ -190,7 +208,7 @@ export class MeshHostDetector {
       isInPod && name.split(".").length === 2 && (await this.#resolves(`${name}.svc`)) === false;
     decision.isClusterName = isInPod && !isDomain;
     if (isDomain) decision.isService = false;
-    else if (!isInPod && (await this.#resolves(name))) {
+    else if (!isInPod && (await this.#isHost(decision, name))) {
       decision.isService = false;
       void exists(named, waitMs.toGuess).then(
         (isSo) => isSo && this.#report(decision, host, RESOLVES),
@@ -203,6 +221,12 @@ export class MeshHostDetector {
     }
     decision.atMs = clock.nowMs();
     decision.pending = undefined;
+  }
+
+  async #isHost(decision: Decision, name: string): Promise<boolean> {
+    const isHost = (await this.#resolves(name)) === true;
+    decision.wasHost ||= isHost;
+    return isHost;
   }
 
   /** @returns `undefined` if no name server has answered */
@@ -223,6 +247,10 @@ export class MeshHostDetector {
       `calls to ${upstream} go around the mesh, ${why}; to call the service, add ${how} ${upstream}`,
     );
   }
+}
+
+function isAwaited({ wasHost, isService }: Decision): boolean {
+  return wasHost === false && isService !== true;
 }
 
 const RESOLVES = "because that name is a host as well as a service";

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { terminalEnvironment } from "../../support/programs/npm.ts";
 import { WEIR_BUNDLE_PATH, WeirProcess } from "../../support/programs/weir-process.ts";
 import { sendRequestTo } from "../../support/proxy/http-client.ts";
@@ -127,4 +128,30 @@ test("a program started by npx exits when the intermediate shell is terminated",
   await shell.line(/gRPC API/);
   // Resolves only when no process holds the shell's output open.
   expect(await shell.end("SIGTERM")).toBe("SIGTERM");
+});
+
+test("weir dev exits with advice if its state is secured and its agent has no identity", async () => {
+  expect(await start("init", "--state-dir", ".weir/server").exited).toBe(0);
+  const dev = start("dev", ...PORTS, ...SERVER_PORTS);
+  expect(await dev.exited).not.toBe(0);
+  expect([dev.stdout, dev.stderr]).toEqual(["", expect.stringContaining("Run `weir server")]);
+});
+
+test("a crash of an agent's application is logged, and is an event with its signal", async () => {
+  const { dev, api } = await startDev();
+  const [, admin] = await dev.line(/\(gRPC\), (\S+)/);
+  const program = "console.log('pid', process.pid); setInterval(() => {}, 1000)";
+  const instance = ["--service", "hello", "--port", `${applicationPort}`, "--control-plane", api];
+  const agent = start("agent", ...PORTS, ...instance, "--", process.execPath, "-e", program);
+  const [, pid] = await agent.line(/^pid (\d+)$/m);
+  const expectEvent = (event: object) =>
+    waitUntil(async () =>
+      expect(await (await fetch(`${admin}/events?count=1`)).json()).toMatchObject([event]),
+    );
+  await expectEvent({ kind: "joined" });
+  await waitUntil(() => expect(agent.stderr).toMatch(/watch.*connected to the control plane/));
+  process.kill(Number(pid), "SIGKILL");
+  const reason = "the application was ended by SIGKILL";
+  await expectEvent({ kind: "crashed", reason });
+  expect([await agent.exited, agent.stderr]).toEqual([137, expect.stringContaining(reason)]);
 });

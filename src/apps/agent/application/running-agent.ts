@@ -1,5 +1,10 @@
+import type { ConnectionState } from "../../../client/connection-loop.ts";
 import type { SettingsReloadResult } from "../../../shared/config/reload.ts";
-import { type ApplicationExit, describeExit, isCrash } from "../../../shared/core/application-exit.ts";
+import {
+  type ApplicationExit,
+  describeExit,
+  isCrash,
+} from "../../../shared/core/application-exit.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
@@ -16,6 +21,7 @@ export interface RunningAgent {
   readonly tcpAddresses: readonly string[];
   /** The configured addresses that were in use at the start, and were replaced with free ports. */
   readonly movedPorts: ApplicationProxy["movedPorts"];
+  readonly connection: ConnectionState;
   readonly isTls: boolean;
   readonly needsToken: boolean;
   readonly log: Log;
@@ -64,6 +70,9 @@ export async function startApplication(
       return application.tcpAddresses;
     },
     movedPorts: application.movedPorts,
+    get connection() {
+      return proxy.plane.connection;
+    },
     isTls: security.certificates !== undefined,
     needsToken: config.tokenFile !== undefined,
     log,
@@ -84,7 +93,7 @@ export async function startApplication(
       }),
     applicationEnded(exit) {
       // A command without instances is a job, whose exit code speaks for itself.
-      if (proxy.plane.instances().length === 0) return;
+      if (application.config.instances.length === 0) return;
       log[isCrash(exit) ? "error" : "info"]({}, describeExit(exit));
       proxy.plane.reportExit(exit);
     },

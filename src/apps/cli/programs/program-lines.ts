@@ -52,18 +52,16 @@ function firstSteps(grpcAddress: string, isTls: boolean): string[] {
   ];
 }
 
+interface MovableAgentAddresses extends AgentAddresses {
+  readonly movedPorts: { readonly listen: string | undefined; readonly admin: string | undefined };
+}
+
+function moved(from: string | undefined): string {
+  return from ? `   (another program uses ${from})` : "";
+}
+
 /** @param hasCommand whether the agent wraps a command; if so, no next steps are suggested */
-export function agentBanner(
-  addresses: AgentAddresses & {
-    readonly movedPorts: {
-      readonly listen: string | undefined;
-      readonly admin: string | undefined;
-    };
-  },
-  hasCommand: boolean,
-): string[] {
-  const moved = (from: string | undefined): string =>
-    from ? `   (another program uses ${from})` : "";
+export function agentBanner(addresses: MovableAgentAddresses, hasCommand: boolean): string[] {
   const listen = `${urlScheme(addresses)}://${addresses.listenAddress}`;
   const admin = `${urlScheme(addresses)}://${addresses.adminAddress}`;
   const curl = addresses.isTls ? "curl --cacert CA_FILE" : "curl";
@@ -129,7 +127,7 @@ export function demoBanner(): string[] {
 /** Includes commands that users can paste to send a first balanced request. */
 export function devBanner(dev: {
   readonly server: ServerAddresses;
-  readonly agent: AgentAddresses;
+  readonly agent: MovableAgentAddresses;
 }): string[] {
   const { server, agent } = dev;
   const { grpcAddress } = server;
@@ -139,7 +137,7 @@ export function devBanner(dev: {
     "Weir is up.",
     `  control plane   ${grpcAddress} (gRPC), ${urlScheme(server)}://${server.adminAddress} (dashboard, health, metrics)`,
     ...compatListenerLines(server).map(([title, url]) => `  ${title.padEnd(16)}${url}`),
-    `  agent           ${urlScheme(agent)}://${agent.listenAddress} (requests), ${urlScheme(agent)}://${agent.adminAddress} (readiness, metrics)`,
+    `  agent           ${urlScheme(agent)}://${agent.listenAddress} (requests), ${urlScheme(agent)}://${agent.adminAddress} (readiness, metrics)${moved(agent.movedPorts.listen ?? agent.movedPorts.admin)}`,
     "",
     "Try next, in another terminal, in this folder:",
     `  npx weir agent --service hello --port 8081${plane} -- \\`,
