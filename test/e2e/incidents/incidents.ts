@@ -1,5 +1,5 @@
 /** Injects faults into drawn meshes, and judges whether `weir check` names each cause first. */
-import { setTimeout as delay } from "node:timers/promises";
+
 import { randomStreams } from "../../support/determinism/random-streams.ts";
 import { WEIR_BUNDLE_PATH } from "../../support/programs/weir-process.ts";
 import { run, type SimulatedMachine, SimulatedNetwork } from "../cluster/network.ts";
@@ -13,9 +13,6 @@ import { runTrial, type TrialResult } from "./trial.ts";
 
 /** The number of meshes that run side by side. A trial mostly waits, and two cores carry this many. */
 const LANES = 5;
-
-/** Starting a mesh takes most of a trial's CPU time, so the lanes begin one after another. */
-const LANE_OFFSET_MS = 8_000;
 
 /** A trial that could not be judged is repeated on another graph. A judged trial never is. */
 const ATTEMPTS = 2;
@@ -48,7 +45,7 @@ export function runIncidents(scale: RunScale, say: (line: string) => void): Prom
     const trials: Trial[] = [];
     const runLane = async (lane: number): Promise<void> => {
       const own = machines.slice(lane * MACHINE_NAMES.length, (lane + 1) * MACHINE_NAMES.length);
-      await delay(lane * LANE_OFFSET_MS);
+
       for (let plan = waiting.shift(); plan; plan = waiting.shift())
         trials.push({ plan, outcome: await attemptTrial(stage, own, main, plan, seed) });
     };

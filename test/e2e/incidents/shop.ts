@@ -103,10 +103,11 @@ export class Shop {
       const token = commonToken ?? (await tokenFor(services));
       this.#hosts.set(machine, { process, services, token });
     }
+    const wrapped: Pick<Instance, "service" | "machine">[] = [];
     for (const service of this.graph.services)
       for (const machine of service.machines) {
         const isolation = isolationOf(service, machine);
-        if (isolation === "command") await this.startUnderAgent(service, machine);
+        if (isolation === "command") wrapped.push({ service, machine });
         else this.#add(service, machine, isolation && { process: this.#startProcess(machine) });
       }
     await Promise.all(this.#processes.map((one) => one.waitUntilStarted()));
@@ -116,10 +117,14 @@ export class Shop {
       host.agent = this.#site.start(machine, `${machine}-agent`, this.#operator.main, args);
     }
     for (const { process } of this.#hosts.values()) await process.waitUntilServing(PORTS.admin);
+    // These come last, because such an agent waits for the endpoints of its upstreams.
+    for (const { service, machine } of wrapped) await this.startUnderAgent(service, machine);
   }
 
+  /** Returns the instances in the order of the service's machines. */
   instancesOf(service: Service): Instance[] {
-    return [...this.#instances].filter((one) => one.service === service);
+    const own = [...this.#instances].filter((one) => one.service === service);
+    return service.machines.flatMap((machine) => own.filter((one) => one.machine === machine));
   }
 
   /** Fetches the applications' new records. */

@@ -2,6 +2,7 @@
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Random } from "../../../src/shared/core/random.ts";
+import { SerialQueue } from "../../../src/shared/timing/serial-queue.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { drawGraph, pick, VISITORS } from "./graph.ts";
 import { type Finding, judgeIncident, newProblems, type Verdict } from "./judge.ts";
@@ -15,7 +16,7 @@ import type { Site } from "./site.ts";
 const WARM_UP_MS = 10_000;
 
 /** The time from a change to the check is drawn from these ranges, and is longer if the effect shows later. */
-const FAULT_MS = { min: 30_000, max: 45_000 };
+const FAULT_MS = { min: 30_000, max: 40_000 };
 const CONTROL_MS = { min: 5_000, max: 25_000 };
 
 const EFFECT_WITHIN_MS = 120_000;
@@ -27,6 +28,9 @@ const REPORTING_MS = 6_000;
 const STALL_MS = 1_000;
 
 const PLANNED_CHANGE_SHARE = 0.35;
+
+/** A start takes half of a trial's CPU time. Meshes start one at a time, so a busy machine runs fewer of them at once. */
+const STARTS = new SerialQueue();
 
 export interface TrialResult {
   readonly outcome: Verdict["outcome"] | "quiet" | "false alarm";
@@ -55,8 +59,10 @@ export async function runTrial(
   const shop = new Shop(site, operator, graph);
   const stalls = monitorEventLoopDelay({ resolution: 50 });
   try {
-    await operator.startServer();
-    await shop.start(scenario.apart && { service: target.name, ...scenario.apart });
+    await STARTS.run(async () => {
+      await operator.startServer();
+      await shop.start(scenario.apart && { service: target.name, ...scenario.apart });
+    });
     const instances = shop.instancesOf(target);
     const [first, entry] = [instances[0], services[0]];
     if (first === undefined || entry === undefined) throw new Error("the graph is empty");
