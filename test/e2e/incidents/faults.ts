@@ -19,8 +19,9 @@ function spoiledAttempts(records: number): Effect {
 }
 
 /** A fault of one instance. Its service may be the subject, if the finding names the instance. */
-function instanceCause({ id, service, machine }: Instance): Cause {
-  return { culprits: [service.name, id], context: [machine], details: [[id]] };
+function instanceCause({ first, instances }: Scene): Cause {
+  const siblings = instances.slice(1).map(({ id }) => id);
+  return { ...soleInstanceCause(first), details: [[first.id]], siblings };
 }
 
 /** A fault of the only instance that serves, which the evidence cannot tell from a fault of the service. */
@@ -34,7 +35,8 @@ function resourceCause({ name }: Service, kind: string): Cause {
 
 async function spoilService({ shop, target, instances }: Scene, defect: Defect): Promise<Cause> {
   await shop.spoil(instances, defect);
-  return { culprits: [target.name], ...(defect.method && { details: [[defect.method]] }) };
+  const equals = instances.map(({ id }) => id);
+  return { culprits: [target.name], equals, ...(defect.method && { details: [[defect.method]] }) };
 }
 
 async function releaseBadVersion(scene: Scene, replacesOld: boolean): Promise<Change> {
@@ -160,11 +162,12 @@ export const FAULTS: Readonly<Record<string, Scenario>> = {
   },
   "failing-instance": {
     needsBusyMesh: true,
-    async make({ shop, first }) {
+    async make(scene) {
+      const { shop, first } = scene;
       await shop.spoil([first], { failingShare: 0.5 });
       return {
         description: `${first.id} fails half of its calls`,
-        cause: instanceCause(first),
+        cause: instanceCause(scene),
         effect: spoiledAttempts(5),
       };
     },
@@ -172,11 +175,12 @@ export const FAULTS: Readonly<Record<string, Scenario>> = {
   "hung-instance": {
     needsBusyMesh: true,
     apart: { isolation: "process" },
-    make({ target, first }) {
+    make(scene) {
+      const { target, first } = scene;
       first.process.signal("SIGSTOP");
       return {
         description: `${first.id} is frozen`,
-        cause: instanceCause(first),
+        cause: instanceCause(scene),
         effect: {
           records: 1,
           isShownBy: ({ service, transitMs }) => service === target.name && transitMs > SLOW_MS,
@@ -186,11 +190,12 @@ export const FAULTS: Readonly<Record<string, Scenario>> = {
   },
   "crashed-instance": {
     apart: { isolation: "process" },
-    make({ target, first }) {
+    make(scene) {
+      const { target, first } = scene;
       first.process.signal("SIGKILL");
       return {
         description: `${first.id} is killed, and the other instance takes its calls`,
-        cause: instanceCause(first),
+        cause: instanceCause(scene),
         effect: {
           records: 10,
           isShownBy: ({ service, instance }) => service === target.name && instance !== first.id,

@@ -11,9 +11,14 @@ const PARTIES: Parties = {
 };
 
 const CAUSES = {
-  service: { culprits: ["orders"] },
+  service: { culprits: ["orders"], equals: ["orders-1", "orders-2"] },
   method: { culprits: ["orders"], details: [["Pay"]] },
-  instance: { culprits: ["orders", "orders-1"], context: ["birch"], details: [["orders-1"]] },
+  instance: {
+    culprits: ["orders", "orders-1"],
+    context: ["birch"],
+    details: [["orders-1"]],
+    siblings: ["orders-2"],
+  },
   version: { culprits: ["orders"], details: [["v2.7.0"], ["orders-3", "orders-4"]] },
   route: { culprits: ["orders"], details: [["Route"]] },
   machine: { culprits: ["birch"] },
@@ -29,6 +34,10 @@ test.each<[keyof typeof CAUSES, string, string, string]>([
   ["service", "carts", "Calls fail, perhaps because of orders.", "wrong"],
   ["service", "orders, carts", "Calls fail.", "wrong"],
   ["service", "orders-2", "Calls fail.", "wrong"],
+  ["service", "orders", "orders-2 fails.", "wrong"],
+  ["service", "orders", "orders-2 and orders-1 fail.", "cause first"],
+  ["instance", "orders", "orders-1 fails, unlike orders-2.", "cause first"],
+  ["instance", "orders", "orders-2 fails, unlike orders-1.", "wrong"],
   ["service", "server", "The event loop was blocked.", "wrong"],
   ["method", "orders", "Calls of shop.Orders/Pay fail.", "cause first"],
   ["method", "orders", "POST /orders/pay fails.", "cause first"],

@@ -21,6 +21,10 @@ export interface Cause {
   readonly context?: readonly string[];
   /** The finding must contain all names of one of these lists, such as a method, a version or the kind of a resource. */
   readonly details?: readonly (readonly string[])[];
+  /** Healthy siblings of a faulty instance. The finding may mention them for comparison, but not before the culprit. */
+  readonly siblings?: readonly string[];
+  /** Instances that share the fault, so that a finding must not single out some of them. */
+  readonly equals?: readonly string[];
 }
 
 export type Verdict =
@@ -54,6 +58,8 @@ export function judgeIncident(
   if (innocent.length > 0) return { outcome: "wrong", reason: `blames ${innocent.join(", ")}` };
   if (!blamed.some((one) => culprits.includes(one)))
     return { outcome: "wrong", reason: `does not blame ${culprits.join(" or ")}` };
+  const misnamed = misnamedInstance([...inSubject, ...inText], cause);
+  if (misnamed !== undefined) return { outcome: "wrong", reason: `singles out ${misnamed}` };
   const isNamed = (name: string): boolean =>
     isParty(name, parties)
       ? [...inSubject, ...inText].includes(name)
@@ -61,6 +67,18 @@ export function judgeIncident(
   if (details.some((names) => names.every(isNamed))) return { outcome: "cause first" };
   const wanted = details.map((names) => names.join(" and ")).join(", or ");
   return { outcome: "wrong", reason: `does not name ${wanted}` };
+}
+
+function misnamedInstance(
+  named: readonly string[],
+  { culprits, siblings = [], equals = [] }: Cause,
+): string | undefined {
+  const first = named.find(
+    (one) => siblings.includes(one) || (culprits.includes(one) && /-\d+$/.test(one)),
+  );
+  if (first !== undefined && siblings.includes(first)) return first;
+  const listed = equals.filter((one) => named.includes(one));
+  return listed.length < equals.length ? listed[0] : undefined;
 }
 
 function isParty(name: string, parties: Parties): boolean {
