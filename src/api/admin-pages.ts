@@ -27,7 +27,11 @@ import type { ServerResources, ServerStatus } from "./registry-service.ts";
  * `?` is a page about one service, which the query string names.
  */
 export interface AdminPages {
-  readonly status: ServerStatus & ServerResources;
+  readonly status: ServerStatus &
+    ServerResources & {
+      /** The name under which the server knows the sender of the request. */
+      readonly caller: string;
+    };
   readonly members: { readonly members: readonly ClusterMember[] };
   readonly agents: readonly AgentView[];
   /** The problems that the agents of all replicas report. */
@@ -62,6 +66,12 @@ export interface AdminPages {
     readonly lastHour: readonly HistoryRow[];
   };
   readonly "instances?": readonly InstanceRow[];
+  /** The instances of all services whose id or address contains the text `q`. */
+  readonly search: {
+    readonly instances: readonly Record<"namespace" | "service" | "id" | "address", string>[];
+    /** The number of further matches. */
+    readonly moreCount: number;
+  };
   readonly "routes?": {
     readonly rollout: RolloutStatus | undefined;
     readonly routes: readonly RouteTrafficStats[];
@@ -102,7 +112,12 @@ export interface AdminPages {
       readonly firewalledCount: number;
     };
   };
-  readonly "tap?": Omit<TapBatch, "services">;
+  readonly "tap?": Omit<TapBatch, "services" | "requests"> & {
+    readonly requests: readonly (TapBatch["requests"][number] & {
+      /** The service that sent an outgoing request, as `NAMESPACE/NAME`. Absent if it is unknown. */
+      readonly caller?: string | undefined;
+    })[];
+  };
   /** Empty if the service has no policy. */
   readonly "policy?": {
     readonly balancing?: string | undefined;
@@ -156,6 +171,8 @@ export interface ServiceRow
   readonly configuredBy?: readonly string[];
   /** Set if the service's Route serves requests without instances, as a gateway's Route does. */
   readonly isRouted?: true;
+  /** Set while a caller has ejected one of the service's instances after failures. */
+  readonly hasEjected?: true;
   readonly instances: number;
   /** The balancing policy that the service's instances request, or `""`. */
   readonly balancing: string;
@@ -183,4 +200,13 @@ export interface InstanceRow extends Instance {
   readonly session: string;
   /** Why callers do not use the instance. Absent if this replica knows no reason. */
   readonly whyUnused?: string | undefined;
+  /** Present in maintenance. It has no fields if the record is unknown, or if the caller may not list maintenance. */
+  readonly maintenance?:
+    | {
+        readonly reason?: string;
+        readonly forMs?: number;
+        /** Present if the maintenance covers a whole machine. */
+        readonly machine?: string | undefined;
+      }
+    | undefined;
 }

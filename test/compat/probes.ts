@@ -16,6 +16,7 @@ const SERVER_PAGES = [
   ...[
     "/traffic",
     "/traffic?configured",
+    "/search?q=orders",
     "/trends",
     "/gateways",
     "/reported",

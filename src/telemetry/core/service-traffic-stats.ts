@@ -62,6 +62,7 @@ export class ServiceTrafficStats {
   readonly #names = new OperationNameLimiter();
   readonly #operations = new Map<string, RecentTrafficStats>();
   #namesFreedAtMs: number;
+  #ejectedAtMs = Number.NEGATIVE_INFINITY;
   /** When a replica last sent one row for all instances. The rows of the other replicas then lack its share. */
   #summedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -88,6 +89,7 @@ export class ServiceTrafficStats {
     const caller = this.#callers.use(traffic.source, this.#newCaller, nowMs);
     if (caller !== undefined) caller.isEncrypted = traffic.isEncrypted;
     const attempts = this.#addAttempts(traffic, caller?.recent, nowMs);
+    if (traffic.endpoints.some(({ ejectedBy }) => ejectedBy > 0)) this.#ejectedAtMs = nowMs;
     if (exported === "all") this.totals.attempts.add(attempts);
     const connections = this.#addConnections(traffic, caller?.recent, nowMs);
     if (connections && exported !== "none") this.totals.addConnections(connections, nowMs, false);
@@ -113,6 +115,11 @@ export class ServiceTrafficStats {
   /** Whether the service had traffic during the last minute. */
   isCalled(nowMs: number): boolean {
     return nowMs - this.heardAtMs <= SILENT_MS;
+  }
+
+  /** Whether a caller has recently reported an ejected instance. Unlike `endpoints`, this reads no instance's statistics. */
+  hasEjected(nowMs: number): boolean {
+    return nowMs - this.#ejectedAtMs < STATS_WINDOW.sliceMs;
   }
 
   figures(nowMs: number): CurrentTrafficFigures {

@@ -170,6 +170,7 @@ export const ADMIN_PAGE_RIGHTS: Record<string, PermissionVerb | "open"> = {
   "/prometheus/targets": "inspect",
   "/services": "list",
   "/instances?service=orders": "list",
+  "/search?q=a": "list",
   "/endpoints?service=orders": "watch",
   "/traffic": "list",
   "/routes?service=orders": "list",

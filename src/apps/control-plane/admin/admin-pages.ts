@@ -5,7 +5,6 @@ import type { AdminService, RegistryService } from "../../../api/registry-servic
 import { isExternal, summarizeExternal } from "../../../discovery/core/external-view.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import { ALL_ITEMS_PAGE } from "../../../registry/page.ts";
-import { type Instance, NO_METADATA } from "../../../shared/core/instance.ts";
 import { METRICS_CONTENT_TYPE } from "../../../shared/core/metrics-text.ts";
 import { splitServiceKey } from "../../../shared/core/names.ts";
 import { readinessText } from "../../../shared/core/readiness-check.ts";
@@ -17,17 +16,18 @@ import type {
   SyncAdminRoutes,
 } from "../../../shared/http/admin-http.ts";
 import { serviceFromQuery } from "../../../shared/http/admin-http.ts";
-import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import { LongPollLimiter } from "../long-poll-limiter.ts";
 import { countStates, findImportProblems, listImports } from "../regions/import-listing.ts";
 import type { RegionReads } from "../regions/region-reads.ts";
 import type { Regions } from "../regions/regions.ts";
 import type { Resources } from "../resources/resources.ts";
-import { explainUnusedInstances } from "../routes/unused-instances.ts";
+import type { Guard } from "../rights/guard.ts";
+import { servicesByAgent } from "../status/agent-services.ts";
 import type { AdminViews } from "./admin-views.ts";
 import { configuredServiceLister } from "./configured-services.ts";
 import { endpointsPage } from "./endpoints-page.ts";
 import { findingsPage } from "./findings-page.ts";
+import { instancesPage, searchPage } from "./instance-pages.ts";
 import type { MeshFactsSource } from "./mesh-facts.ts";
 import { renderServerMetrics, type ServerMetricsSource } from "./metrics.ts";
 import { policyPage } from "./policy-page.ts";
@@ -91,6 +91,7 @@ interface PageParts extends MeshFactsSource {
     readonly admin: AdminService;
     readonly policies: PolicyService;
     readonly regionTrust: RegionReads;
+    readonly guard: Guard;
   };
   readonly regions: Pick<Regions, "imports">;
   readonly resources: Resources;
@@ -108,7 +109,11 @@ export function adminPages(
   return {
     "/status": ({ caller }) => ({
       status: 200,
-      body: { ...admin.status(caller), ...admin.resources(caller) } satisfies AdminPages["status"],
+      body: {
+        ...admin.status(caller),
+        ...admin.resources(caller),
+        caller: caller.name,
+      } satisfies AdminPages["status"],
     }),
     "/metrics": ({ caller }) => ({
       status: 200,
@@ -126,6 +131,7 @@ export function adminPages(
       })),
     }),
     "/instances": (request) => instancesPage(plane, request),
+    "/search": (request) => searchPage(registry, request),
     "/endpoints": (request) => endpointsPage(registry, waiting, serviceFromQuery(request), request),
     ...trafficRoutes(plane),
     "/prometheus/targets": targetsPage(plane),
@@ -150,10 +156,17 @@ export function adminPages(
       admin.status(caller);
       return { status: 200, body: alarms.page() };
     },
-    "/agents": ({ caller }) => ({
-      status: 200,
-      body: admin.agents(caller, ALL_ITEMS_PAGE).items satisfies AdminPages["agents"],
-    }),
+    "/agents": ({ caller }) => {
+      const { items } = admin.agents(caller, ALL_ITEMS_PAGE);
+      const checked = servicesByAgent(plane.statusReports);
+      const body: AdminPages["agents"] = items.map((agent) => {
+        const services = [
+          ...new Set([...(agent.services ?? []), ...(checked.get(agent.id) ?? [])]),
+        ];
+        return services.length === 0 ? agent : { ...agent, services };
+      });
+      return { status: 200, body };
+    },
   };
 }
 
@@ -237,29 +250,4 @@ function targetsPage(plane: PageParts): AdminRoutes[string] {
     };
     return { status: 200, body: await prometheusTargets(agents, instances, scraping) };
   };
-}
-
-/** Removes the `native` field, which may contain the credentials of a health check. */
-function withoutNative({ native: _, ...instance }: Instance): Omit<Instance, "native"> {
-  return instance;
-}
-
-function instancesPage(
-  { access: { registry }, discovery, rights }: PageParts,
-  request: AdminRequest,
-): HttpAnswer {
-  const key = serviceFromQuery(request);
-  const page = registry.listInstances(request.caller, key, NO_METADATA, ALL_ITEMS_PAGE);
-  const view = discovery.find(key);
-  const reasons = view && explainUnusedInstances(view, rights.rules?.mode);
-  const body: AdminPages["instances?"] = page.items.map((record) => ({
-    ...withoutNative(record.instance),
-    state: record.endpoint.state,
-    draining: record.isDraining,
-    effective: registry.weightOf(record.service.key, record.endpoint),
-    leaseRemainingMs: Math.round(registry.leaseRemainingMs(record)),
-    session: record.group.sessionId,
-    whyUnused: reasons?.get(record.endpoint.id),
-  }));
-  return { status: 200, body };
 }

@@ -11,7 +11,7 @@ import {
 import { aCaller, aSecuredControlPlane } from "../../../../test/support/identity/rights.ts";
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import type { AdminPages } from "../../../api/admin-pages.ts";
-import { serviceKey } from "../../../shared/core/names.ts";
+import { type InstanceId, serviceKey } from "../../../shared/core/names.ts";
 import type { SecurityMode } from "../../../shared/core/trust.ts";
 import { adminPages } from "./admin-pages.ts";
 
@@ -165,6 +165,45 @@ test("/instances names the rollout as the reason for a version that it has rolle
     { id: "v1", whyUnused: undefined },
     { id: "v2", whyUnused: "the rollout gives its version no share" },
   ]);
+});
+
+test("/instances names an instance's maintenance, and its reason to a caller that may list maintenance", async () => {
+  const mesh = aMesh();
+  mesh.register("a");
+  const grants = [{ to: ["service/shop/cart"], verbs: ["list"], on: ["default/orders"] }];
+  await mesh.apply("Rights", "main", { grants });
+  const target = { service: serviceKey("default", "orders"), instanceId: "a" as InstanceId };
+  const { maintenance } = mesh.plane.access.registry;
+  await maintenance.startFor("Consul", aCaller("operator/a"), { target, reason: "new disk" });
+  mesh.clock.advance(60_000);
+  const shownTo = async (by: string) =>
+    (await mesh.page("instances?", "service=orders", by))[0]?.maintenance;
+  expect(await shownTo("reader/a")).toEqual({ reason: "new disk", forMs: 60_000 });
+  expect(await shownTo("shop/cart")).toEqual({});
+});
+
+test("/traffic marks a service while a caller has ejected one of its instances", async () => {
+  const mesh = aMesh();
+  mesh.register("a");
+  const hasEjected = async () => (await mesh.page("traffic")).services[0]?.hasEjected;
+  mesh.plane.traffic.reported(aTrafficReport({ endpoints: [{ ejectedBy: 1 }] }));
+  mesh.clock.advance(1_000);
+  expect(await hasEjected()).toBe(true);
+  mesh.clock.advance(20_000);
+  expect(await hasEjected()).toBeUndefined();
+});
+
+test("/search lists an exact match first, and counts the matches that it omits", async () => {
+  const mesh = aMesh();
+  for (let i = 10; i < 40; i++) mesh.register(`Web-1${i}`);
+  mesh.register("web-1");
+  mesh.register("other");
+  const { instances, moreCount } = await mesh.page("search", "q=WEB-1");
+  expect([instances[0]?.id, instances.length, moreCount]).toEqual(["web-1", 20, 11]);
+  expect((await mesh.page("search", `q=${instances[0]?.address}`)).instances[0]?.address).toBe(
+    instances[0]?.address,
+  );
+  expect(await mesh.page("search", "q=nothing")).toEqual({ instances: [], moreCount: 0 });
 });
 
 test("/traffic lists the services that have only resources on request, until the resources are deleted", async () => {

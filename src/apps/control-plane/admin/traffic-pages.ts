@@ -46,6 +46,7 @@ export function trafficPage(
       ...(service.externalEndpoints && { externalEndpoints: service.externalEndpoints }),
       ...(service.configuredBy && { configuredBy: service.configuredBy }),
       ...(service.isRouted && { isRouted: service.isRouted }),
+      ...(stats?.hasEjected(nowMs) && { hasEjected: true as const }),
       instances: records.size,
       ...states,
       balancing: defaults?.policy ?? "",

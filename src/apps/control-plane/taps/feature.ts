@@ -8,11 +8,12 @@ import { tapCodec as codec } from "./io/tap-codec.ts";
 import { tapService } from "./io/tap-server.ts";
 import { type OwnAgentsOptions, pollOwnAgents } from "./own-agents.ts";
 import { type TapAccessOptions, tapAccess } from "./tap-access.ts";
-import { tapPage } from "./tap-page.ts";
+import { type CallerSources, tapPage } from "./tap-page.ts";
 import { TapPeerRelay } from "./tap-peer-relay.ts";
 
 export interface TapParts extends TapAccessOptions, OwnAgentsOptions {
   readonly admin: AdminViews;
+  readonly statusReports: CallerSources["statusReports"];
   readonly contact: PeerContact;
   readonly cluster: TopicPeers | undefined;
 }
@@ -28,7 +29,7 @@ export const taps = {
       return mergeTapBatches([own, ...theirs]);
     });
     const stop = others?.serve(pollHere);
-    const pages = { "/tap": (request: AdminRequest) => tapPage(api, request) };
+    const pages = { "/tap": (request: AdminRequest) => tapPage(api, parts, request) };
     return { api, grpc: () => [tapService(api)], pages, stop: () => stop?.() };
   },
 };
