@@ -11,6 +11,6 @@ test("a view's address survives encoding and parsing, even with special characte
 });
 
 test("an empty or malformed URL fragment is parsed without an error", () => {
-  expect(parseViewAddress("")).toEqual({ path: [], query: {} });
+  expect(parseViewAddress("")).toEqual({ path: ["services"], query: {} });
   expect(parseViewAddress("#services/%zz/")).toEqual({ path: ["services", "%zz"], query: {} });
 });

@@ -9,8 +9,9 @@ export interface ViewAddress {
 
 export function parseViewAddress(hash: string): ViewAddress {
   const [path = "", query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
+  const parts = path.split("/").filter(Boolean).map(decodePart);
   return {
-    path: path.split("/").filter(Boolean).map(decodePart),
+    path: parts.length === 0 ? ["services"] : parts,
     query: Object.fromEntries(new URLSearchParams(query)),
   };
 }
@@ -24,6 +25,10 @@ export function viewHref(path: readonly string[], query: Record<string, string> 
 
 export function serviceHref({ namespace, name }: ServiceName): string {
   return viewHref(["services", namespace, name]);
+}
+
+export function instanceHref({ namespace, name }: ServiceName, id: string): string {
+  return viewHref(["services", namespace, name, "instances", id]);
 }
 
 /** Returns a malformed segment unchanged, because users may type the URL. */

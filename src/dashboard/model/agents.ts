@@ -1,6 +1,8 @@
 import { abbreviate, formatSeconds } from "./format-stats.ts";
 import { type AdminPageBodies, shortServiceName } from "./mesh.ts";
-import type { DisplaySeverity, StateLabel } from "./trouble.ts";
+import { compareNames } from "./sorting.ts";
+import { shortIdentity } from "./token.ts";
+import { byUrgency, type StateLabel } from "./trouble.ts";
 
 export type AgentPageRow = AdminPageBodies["agents"][number];
 export type ClusterMemberRow = AdminPageBodies["members"]["members"][number];
@@ -38,16 +40,11 @@ export function agentStateLabel({
 export function agentSubject({ gatewayRoute, services = [], identity = "" }: AgentPageRow): string {
   if (gatewayRoute !== undefined) return `gateway for ${shortServiceName(gatewayRoute)}`;
   if (services.length > 0) return abbreviate(services.map(shortServiceName));
-  const path = identity.replace(/^spiffe:\/\/[^/]+\//, "");
-  return shortServiceName(path.replace(/^ns\/([^/]+)\/svc\//, "$1/"));
+  return shortServiceName(shortIdentity(identity));
 }
-
-const ORDER: readonly DisplaySeverity[] = ["error", "warning", "notice", "fine"];
 
 export function sortedAgents(agents: readonly AgentPageRow[]): AgentPageRow[] {
-  return [...agents].sort((a, b) => rank(a) - rank(b) || (a.id < b.id ? -1 : 1));
-}
-
-function rank(agent: AgentPageRow): number {
-  return ORDER.indexOf(agentStateLabel(agent).urgency);
+  return agents.toSorted(
+    (a, b) => byUrgency(agentStateLabel(a), agentStateLabel(b)) || compareNames(a.id, b.id),
+  );
 }

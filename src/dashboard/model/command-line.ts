@@ -3,7 +3,11 @@ interface InstanceChange {
   readonly namespace: string;
   readonly service: string;
   readonly instance: string;
-  readonly registration: string;
+  /**
+   * Restricts an eviction to the process that the operator saw. A drain or an undrain names no registration, because the
+   * server would take it for the process's own decision, which neither outlasts its agent nor ends a maintenance.
+   */
+  readonly registration?: string;
 }
 
 interface PolicyChange {
@@ -21,8 +25,6 @@ interface WeightChange {
   readonly instance: string;
   /** `null` removes the operator's override. */
   readonly weight: number | null;
-  /** Explains how the instance's current weight is calculated. */
-  readonly why: string;
 }
 
 export type OperatorChange = InstanceChange | PolicyChange | WeightChange;

@@ -99,6 +99,11 @@ test("the layout includes services that call each other in a cycle", () => {
   const circle = [aService("a", "default/b"), aService("b", "default/a")];
   const { nodes, lines } = layOutGraph(callGraph(circle, ""));
   expect([nodes.size, lines.size]).toEqual([2, 2]);
+  // Each line ends at the side of its callee that faces the caller, where no node hides its arrowhead.
+  for (const [key, points] of lines) {
+    const [from = 0, to = 0] = key.split(" ").map((name) => nodes.get(name)?.x);
+    expect(points.at(-1)?.x).toBe(to + (Math.sign(from - to) * NODE_SIZE.width) / 2);
+  }
 });
 
 test("the call map draws a gateway's calls to its backends, and none to its own Route", () => {

@@ -150,9 +150,12 @@ function idOf(key: string): string {
   return `#${key}`;
 }
 
+/** How far from a node's centre a line from right to left ends, so that its arrowhead is on no other line. */
+const BACKWARD_OFFSET = 12;
+
 /**
- * Returns the points of a line from the right side of one node to the left side of another. Dagre routes the line
- * around other nodes. Only the label's position and every second point of that route are kept.
+ * Returns the points of a line between the facing sides of two nodes. A call that closes a cycle runs from right to
+ * left. Dagre routes the line around other nodes. Only the label's position and every second point of that route are kept.
  */
 function lineBetween(
   from: Point,
@@ -170,5 +173,9 @@ function lineBetween(
       ];
     return x === label.x ? [{ x, y }] : [];
   });
-  return [{ x: from.x + half, y: from.y }, ...level, { x: to.x - half, y: to.y }];
+  const end = ({ x, y }: Point, side: number): Point => ({
+    x: x + side,
+    y: ahead > 0 ? y : y + (label.y < y ? -BACKWARD_OFFSET : BACKWARD_OFFSET),
+  });
+  return [end(from, ahead), ...level, end(to, -ahead)];
 }

@@ -10,6 +10,8 @@ export type ServiceOverview = AdminPageBodies["traffic"]["services"][number] & {
   readonly alarms?: readonly Alarm[];
   /** The rate of attempts at the service's own instances, once `perSecond` counts requests. */
   readonly attemptsPerSecond?: number | undefined;
+  /** The share of those attempts that failed, including the failures that retries hid. */
+  readonly attemptsFailedShare?: number | undefined;
   /** Whether a gateway has the name of this Route. */
   readonly isGateway?: boolean;
 };
@@ -56,6 +58,7 @@ export function allWithRequestStats(services: readonly ServiceOverview[]): Servi
   return services.map((service) => ({
     ...withRequestStats(service),
     attemptsPerSecond: service.perSecond,
+    attemptsFailedShare: service.failedShare,
     callers: service.callers.map(withRequestStats),
   }));
 }

@@ -2,7 +2,10 @@ import type { TrafficStatsJson } from "./mesh.ts";
 
 export type SortValue = string | number | null | undefined;
 
-const names = new Intl.Collator("en", { numeric: true });
+/** Orders the numbers within names by their value, so that `a-2` comes before `a-10`. */
+export const compareNames: (a: string, b: string) => number = new Intl.Collator("en", {
+  numeric: true,
+}).compare;
 
 /** The sort is stable, and rows without a value come last in both directions. */
 export function sortedBy<Row>(
@@ -15,7 +18,7 @@ export function sortedBy<Row>(
     if (a === undefined || b === undefined)
       return Number(a === undefined) - Number(b === undefined);
     const order =
-      typeof a === "number" && typeof b === "number" ? a - b : names.compare(`${a}`, `${b}`);
+      typeof a === "number" && typeof b === "number" ? a - b : compareNames(`${a}`, `${b}`);
     return isDescending ? -order : order;
   });
 }

@@ -11,6 +11,8 @@ export interface TapState {
   readonly leftOut: number;
   /** The agents that the last poll covered. */
   readonly agentIds: readonly string[];
+  /** The agents that any poll covered, which the user can choose from. */
+  readonly knownAgentIds: readonly string[];
   /** The last poll's warnings about requests that the tap cannot capture. */
   readonly gaps: readonly string[];
   readonly atMs?: number;
@@ -24,7 +26,13 @@ const MAX_ROWS = 200;
 /** Agents end a tap that is not polled for this long, for example because the tab is hidden. */
 const TAP_ENDS_AFTER_MS = 5_000;
 
-export const EMPTY_TAP: TapState = { rows: [], leftOut: 0, agentIds: [], gaps: [] };
+export const EMPTY_TAP: TapState = {
+  rows: [],
+  leftOut: 0,
+  agentIds: [],
+  knownAgentIds: [],
+  gaps: [],
+};
 
 export function appendTapBatch(
   tapped: TapState,
@@ -35,14 +43,41 @@ export function appendTapBatch(
   const added = requests.map((request, i) => ({ ...request, number: last + i + 1 })).reverse();
   const hadEnded = nowMs - (tapped.atMs ?? nowMs) > TAP_ENDS_AFTER_MS;
   const isAgentBack = gaps.length < tapped.gaps.length;
+  const all = [...added, ...tapped.rows];
+  // Failures are kept for longer, so that a user who has just seen one can still filter for it.
+  const failures = new Set(all.filter(({ isFailed }) => isFailed).slice(0, MAX_ROWS));
   return {
-    rows: [...added, ...tapped.rows].slice(0, MAX_ROWS),
+    rows: all.filter((row, i) => i < MAX_ROWS || failures.has(row)),
     leftOut: tapped.leftOut + leftOut,
     agentIds,
+    knownAgentIds: [...new Set([...tapped.knownAgentIds, ...agentIds])],
     gaps: gaps.map(({ message }) => message),
     atMs: nowMs,
     missedUntilMs: hadEnded || isAgentBack ? nowMs : tapped.missedUntilMs,
   };
+}
+
+export type TapFilter = { readonly onlyFailed: boolean; readonly agent: string };
+
+export function filteredRows(
+  { rows }: TapState,
+  { onlyFailed, agent }: TapFilter,
+): TapState["rows"] {
+  return rows
+    .filter((row) => (row.isFailed || !onlyFailed) && (agent === "" || row.agent === agent))
+    .slice(0, MAX_ROWS);
+}
+
+/** Keeps the rows when the filter changes. A wider filter lacks the requests that the former filter left out. */
+export function withFilterChanged(
+  tapped: TapState,
+  former: TapFilter,
+  next: TapFilter,
+  nowMs: number,
+): TapState {
+  const isWider =
+    (former.onlyFailed && !next.onlyFailed) || (former.agent !== "" && former.agent !== next.agent);
+  return { ...tapped, gaps: [], leftOut: 0, missedUntilMs: isWider ? nowMs : tapped.missedUntilMs };
 }
 
 /** Formats a request's outcome, flags and attempts as `weir tap` does. */

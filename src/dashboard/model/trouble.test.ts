@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { withAlarms } from "./mesh.ts";
-import { instanceStateLabel, sortByProblems, summarizeProblems } from "./trouble.ts";
+import { sortByProblems, summarizeMesh, summarizeProblems } from "./trouble.ts";
 
 function aService(of: object = {}) {
   const states = { healthy: 3, unhealthy: 0, suspect: 0, draining: 0 };
@@ -62,6 +62,8 @@ test.each([
     "error",
     "50 % fail since the problem began",
   ],
+  [{ hasEjected: true }, "notice", "callers have ejected an instance"],
+  [{ attemptsFailedShare: 0.3 }, "notice", "30 % of attempts fail in the last 10–20 s"],
   [{ failedShare: 0.009 }, "fine", ""],
   [{ failedShare: 0.01 }, "notice", "1.0 % fail in the last 10–20 s"],
   [
@@ -83,19 +85,20 @@ test("services are sorted by urgency, and then by name", () => {
   expect(sortByProblems(services).map(({ service }) => service.name)).toEqual(["d", "b", "a", "c"]);
 });
 
-test("the displayed state of an instance includes its reason", () => {
-  const instance = { state: "healthy" as const, weight: 100, leaseMs: 15_000 };
-  const said = (of: object, ejectedBy = 0, perSecond = 0) => {
-    const all = { ...instance, id: "a", registrationId: "r", ports: [], priority: 0, ...of };
-    const complete = { ...all, address: { kind: "ip", value: "" }, leaseRemainingMs: 0 };
-    const { word, why } = instanceStateLabel(complete, { ejectedBy, perSecond });
-    return `${word}: ${why}`;
-  };
-  expect(said({})).toBe("Healthy: ");
-  expect(said({ whyUnused: "its weight is 0" })).toBe("Healthy: no requests: its weight is 0");
-  expect(said({ whyUnused: "its weight is 0" }, 0, 5)).toBe("Healthy: ");
-  expect(said({}, 1)).toBe("Failing: ejected by 1 agent after failures");
-  expect(said({ state: "suspect" })).toMatch(/^Suspect: no heartbeat for 15 s/);
+const QUIET = { alarms: [], pending: [] };
+
+test.each([
+  [{}, QUIET, "no problems"],
+  [{ healthy: 2, draining: 1 }, QUIET, "no problems"],
+  [{ failedShare: 1 }, QUIET, "1 with failures"],
+  [{ failedShare: 0.0001 }, QUIET, "1 with failures"],
+  [{ attemptsFailedShare: 0.3 }, QUIET, "1 with failures"],
+  [{ hasEjected: true }, QUIET, "1 with failures"],
+  [{ alarms: [FAILING], failedShare: 0.5 }, QUIET, "1 with problems"],
+  [{}, { alarms: [], pending: [aProblem("disk-full")] }, "1 problem in Check"],
+  [{}, undefined, "alarms unknown"],
+])("a mesh with %o and the report %j is summarized as '%s'", (of, report, text) => {
+  expect(summarizeMesh([aService(), aService(of)], report)).toBe(text);
 });
 
 test("the dashboard shows the problems that the replica finds, even if a service has no current traffic", () => {

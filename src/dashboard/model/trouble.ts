@@ -1,11 +1,7 @@
 import { droppedConnectionShare } from "./connections.ts";
 import { formatCount, formatFailures } from "./format-stats.ts";
-import {
-  type InstancePageRow,
-  type ServiceOverview,
-  serviceKey,
-  type TrafficStatsJson,
-} from "./mesh.ts";
+import { type AdminPageBodies, type ServiceOverview, serviceKey } from "./mesh.ts";
+import { compareNames } from "./sorting.ts";
 import { describeProblemWindow, RECENT_WINDOW } from "./time-windows.ts";
 
 export type DisplaySeverity = "error" | "warning" | "notice" | "fine";
@@ -19,10 +15,10 @@ export type StateLabel = {
 const ORDER: readonly DisplaySeverity[] = ["error", "warning", "notice", "fine"];
 
 /** From this share of failed requests, the dashboard mentions them even if the replica has found no problem. */
-const SOME_FAIL = 0.01;
+export const SOME_FAIL = 0.01;
 
 /** The threshold for abandoned requests. Browsers cancel a few requests whenever a user leaves a page. */
-const SOME_ABANDONED = 0.1;
+export const SOME_ABANDONED = 0.1;
 
 /** The default threshold of the alarm for dropped connections. */
 const SOME_DROPPED = 0.1;
@@ -73,7 +69,8 @@ export function sortByProblems(services: readonly ServiceOverview[]) {
     .map((service) => ({ service, trouble: summarizeProblems(service) }))
     .sort(
       (a, b) =>
-        byUrgency(a.trouble, b.trouble) || (serviceKey(a.service) < serviceKey(b.service) ? -1 : 1),
+        byUrgency(a.trouble, b.trouble) ||
+        compareNames(serviceKey(a.service), serviceKey(b.service)),
     );
 }
 
@@ -104,7 +101,13 @@ function instanceTroubles({
 
 /** Mentions the failures of the last seconds. Only the replica decides whether they are an error or a warning. */
 function recentFailureNotices(service: ServiceOverview): ProblemSummary[] {
-  const { failedShare: all = 0, requests, connections, alarms = [] } = service;
+  const {
+    failedShare: all = 0,
+    attemptsFailedShare = 0,
+    requests,
+    connections,
+    alarms = [],
+  } = service;
   const { refusedShare = 0, abandonedShare = 0 } = requests ?? {};
   const kinds: [rule: string, share: number, some: number][] = [
     ["service-errors", all - refusedShare - abandonedShare, SOME_FAIL],
@@ -112,43 +115,45 @@ function recentFailureNotices(service: ServiceOverview): ProblemSummary[] {
     ["service-abandoned", abandonedShare, SOME_ABANDONED],
     ["service-drops-connections", droppedConnectionShare(connections), SOME_DROPPED],
   ];
-  return kinds
+  const notices = kinds
     .filter(([rule, share, some]) => share >= some && !alarms.some((one) => one.rule === rule))
-    .map(([rule, failedShare]) => ({
-      urgency: "notice",
-      text: `${formatFailures({ failedShare }, SHARE_WORDS[rule])} in the ${RECENT_WINDOW}`,
-    }));
+    .map(([rule, failedShare]) => formatFailures({ failedShare }, SHARE_WORDS[rule]));
+  if (all < SOME_FAIL && attemptsFailedShare >= SOME_FAIL)
+    notices.push(formatFailures({ failedShare: attemptsFailedShare }, "of attempts fail"));
+  return [
+    ...notices.map((text) => `${text} in the ${RECENT_WINDOW}`),
+    ...(service.hasEjected ? ["callers have ejected an instance"] : []),
+  ].map((text) => ({ urgency: "notice", text }));
 }
 
-function byUrgency(a: ProblemSummary, b: ProblemSummary): number {
+export function byUrgency(
+  a: Pick<ProblemSummary, "urgency">,
+  b: Pick<ProblemSummary, "urgency">,
+): number {
   return ORDER.indexOf(a.urgency) - ORDER.indexOf(b.urgency);
 }
 
-export function instanceStateLabel(
-  { state, whyUnused, leaseMs }: Pick<InstancePageRow, "state" | "whyUnused" | "leaseMs">,
-  {
-    ejectedBy = 0,
-    perSecond = 0,
-    connections,
-  }: Partial<TrafficStatsJson> & Pick<ServiceOverview, "connections">,
-): StateLabel {
-  const leftOut = Math.round(ejectedBy);
-  if (state === "draining") {
-    return { urgency: "notice", word: "Draining", why: "no new requests" };
-  }
-  if (state === "unhealthy") {
-    return { urgency: "error", word: "Unhealthy", why: "the health check is failing" };
-  }
-  if (state === "suspect") {
-    const why = `no heartbeat for ${leaseMs / 1_000} s, kept while lease expiry is frozen`;
-    return { urgency: "warning", word: "Suspect", why };
-  }
-  if (leftOut > 0) {
-    const why = `ejected by ${formatCount(leftOut, "agent")} after failures`;
-    return { urgency: "warning", word: "Failing", why };
-  }
-  // Callers may use the instance all the same, for example after they have ejected the others.
-  const isUsed = perSecond > 0 || (connections?.open ?? 0) > 0;
-  if (whyUnused === undefined || isUsed) return { urgency: "fine", word: "Healthy", why: "" };
-  return { urgency: "notice", word: "Healthy", why: `no requests: ${whyUnused}` };
+/**
+ * Summarizes all services. Says "no problems" only if nothing fails, however rarely, and the replica has found nothing.
+ * @param report `undefined` if the replica's alarms are unknown
+ */
+export function summarizeMesh(
+  services: readonly ServiceOverview[],
+  report: Pick<AdminPageBodies["alarms"], "alarms" | "pending"> | undefined,
+): string {
+  const others = services.filter(
+    (service) => !["error", "warning"].includes(summarizeProblems(service).urgency),
+  );
+  const troubled = services.length - others.length;
+  const failing = others.filter(
+    (one) => (one.failedShare ?? 0) > 0 || recentFailureNotices(one).length > 0,
+  ).length;
+  const texts = [
+    troubled > 0 && `${troubled} with problems`,
+    failing > 0 && `${failing} ${troubled > 0 ? "more " : ""}with failures`,
+  ].filter(Boolean);
+  if (texts.length > 0) return texts.join(", ");
+  if (report === undefined) return "alarms unknown";
+  const found = report.alarms.length + report.pending.filter(({ isPresent }) => isPresent).length;
+  return found === 0 ? "no problems" : `${formatCount(found, "problem")} in Check`;
 }

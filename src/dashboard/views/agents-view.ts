@@ -8,12 +8,16 @@ import {
 } from "../model/agents.ts";
 import { formatCount, formatSeconds, NO_VALUE } from "../model/format-stats.ts";
 import { callerProblems, instanceProblems } from "../model/reported.ts";
+import { searchFor } from "../model/search.ts";
+import { changeQuery } from "../navigation.ts";
 import { usePolled } from "../polled.ts";
-import { NumericCell, StatusIcon, Table } from "./parts.ts";
+import { NumericCell, SearchField, StatusIcon, Table } from "./parts.ts";
 import { ReportedProblems } from "./reported-problems.ts";
 import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 
 const REFRESH_MS = 3_000;
+
+const MAX_ROWS = 100;
 
 const AGENT_COLUMNS: readonly SortableColumn<AgentPageRow>[] = [
   ["Agent", false, ({ id }) => id],
@@ -36,11 +40,21 @@ const REPLICA_TITLES = [
   ["Version"],
 ] as const;
 
-export function AgentsView() {
+export function AgentsView({ search }: { search: string }) {
   const { answer: agents, problem } = usePolled("agents", REFRESH_MS);
   const members = usePolled("members", REFRESH_MS).answer?.members;
   const reported = usePolled("reported", REFRESH_MS).answer;
   const late = agents?.filter((agent) => agentStateLabel(agent).urgency !== "fine").length ?? 0;
+  const matches = searchFor(search);
+  const shown = (agents ?? []).filter((agent) =>
+    matches(
+      agent.id,
+      agentSubject(agent),
+      agentStateLabel(agent).word,
+      agent.peer,
+      agent.softwareVersion,
+    ),
+  );
   return [
     h("div", { class: "bar" }, [
       h("h1", {}, "Agents"),
@@ -49,6 +63,12 @@ export function AgentsView() {
           h("span", {}, `${formatCount(agents.length, "agent")} on this replica`),
           h("span", {}, late === 0 ? "all up to date" : `${late} not up to date`),
         ]),
+      h(SearchField, {
+        id: "search",
+        label: "Search",
+        value: search,
+        onChange: (q) => changeQuery({ q }),
+      }),
     ]),
     problem?.status === 403 &&
       h("p", { class: "quiet" }, `You do not have permission to list agents: ${problem.message}`),
@@ -58,13 +78,16 @@ export function AgentsView() {
       }),
     members !== undefined && members.length > 0 && h(Replicas, { members }),
     agents?.length === 0 && h(NoAgents, {}),
-    agents !== undefined &&
-      agents.length > 0 &&
+    shown.length === 0 &&
+      !!agents?.length &&
+      h("p", { class: "quiet" }, `No agent matches “${search}”.`),
+    shown.length > 0 &&
       sortableTable({
         label: "Agents",
         columns: AGENT_COLUMNS,
         kind: "agents",
-        rows: sortedAgents(agents),
+        rows: sortedAgents(shown),
+        limit: MAX_ROWS,
         row: (agent) => h(AgentRow, { key: `${agent.id} ${agent.peer}`, agent }),
       }),
   ];

@@ -1,6 +1,6 @@
-import { Fragment, h } from "preact";
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { parseViewAddress, type ViewAddress, viewHref } from "../model/address.ts";
+import { h } from "preact";
+import { useCallback, useEffect, useMemo, useState } from "preact/hooks";
+import { type ViewAddress, viewHref } from "../model/address.ts";
 import {
   allWithRequestStats,
   type ServerStatusPage,
@@ -8,8 +8,10 @@ import {
   withAlarms,
   withGateways,
 } from "../model/mesh.ts";
-import { usePolled } from "../polled.ts";
-import { storeToken } from "../server.ts";
+import { shortIdentity } from "../model/token.ts";
+import { focusContent, useAddress, ViewQuery } from "../navigation.ts";
+import { type StaleData, StaleReports, usePolled } from "../polled.ts";
+import { hasToken, storeToken } from "../server.ts";
 import { AgentsView } from "./agents-view.ts";
 import { type AlarmReport, AlarmsBanner, AlarmsView } from "./alarms-view.ts";
 import { CheckView } from "./check-view.ts";
@@ -19,6 +21,7 @@ import { ProblemBanner } from "./problem.ts";
 import { ServiceView } from "./service-view.ts";
 import { ServicesView } from "./services-view.ts";
 import { TapView } from "./tap-view.ts";
+import { TokenForm } from "./token-form.ts";
 import { TopologyView } from "./topology-view.ts";
 
 /** The polling interval for statistics, which are averages over the last ten seconds. */
@@ -43,14 +46,30 @@ export function App() {
     storeToken(token);
     setTokens(tokens + 1);
   };
-  return h(Page, { key: tokens, tokenGiven });
+  const [stale, setStale] = useState<readonly StaleData[]>([]);
+  const report = useCallback((one: StaleData) => {
+    setStale((all) => [...all, one]);
+    return () => setStale((all) => all.filter((other) => other !== one));
+  }, []);
+  const [oldest] = stale.toSorted((a, b) => a.atMs - b.atMs);
+  return h(
+    StaleReports.Provider,
+    { value: report },
+    h(Page, { key: tokens, stale: oldest, tokenGiven }),
+  );
 }
 
-function Page({ tokenGiven }: { tokenGiven: (token: string) => void }) {
+type PageProps = { stale: StaleData | undefined; tokenGiven: (token: string) => void };
+
+function Page({ stale, tokenGiven }: PageProps) {
   const address = useAddress();
   const traffic = usePolled("traffic", STATS_MS, "imports&configured");
   const status = usePolled("status", STATUS_MS).answer;
-  const [view = "services"] = address.path;
+  const [view = "", , name, , instance] = address.path;
+  const title = `${stale ? "(out of date) " : ""}${instance ?? name ?? view} – Weir`;
+  useEffect(() => {
+    document.title = title;
+  }, [title]);
   const report = usePolled("alarms", STATUS_MS).answer;
   const gateways = usePolled("gateways", STATUS_MS).answer?.gateways ?? NO_GATEWAYS;
   const listed = traffic.answer?.services;
@@ -58,16 +77,39 @@ function Page({ tokenGiven }: { tokenGiven: (token: string) => void }) {
     () => listed && withGateways(withAlarms(allWithRequestStats(listed), report), gateways),
     [listed, report, gateways],
   );
-  return h(Fragment, {}, [
+  const problem = traffic.problem ?? stale?.problem;
+  const signOut = () => tokenGiven("");
+  const needsToken = problem?.status === 401;
+  return h(ViewQuery.Provider, { value: address.query }, [
     h("a", { class: "skip", href: "#content", onClick: skipToContent }, "Skip to content"),
-    h(Header, { view, status }),
-    h("main", { id: "content", tabIndex: -1 }, [
-      h(ProblemBanner, { problem: traffic.problem, hasAnswer: services !== undefined, tokenGiven }),
-      status && h(Notices, { status }),
-      report && view !== "alarms" && h(AlarmsBanner, { alarms: report.alarms }),
-      services && h(View, { address, services, gateways, report, server: grpcAddress(status) }),
-      !services && !traffic.problem && h("p", { class: "quiet" }, "Loading…"),
-    ]),
+    h(Header, { view, status, signOut: hasToken() && !needsToken ? signOut : undefined }),
+    h(
+      "main",
+      { id: "content", tabIndex: -1 },
+      needsToken
+        ? h(TokenForm, { refusal: problem.message, tokenGiven })
+        : [
+            problem && h(ProblemBanner, { problem, staleSinceMs: stale?.atMs, signOut }),
+            h(Content, { address, services, gateways, report, status, isStale: !!stale }),
+            !services && !problem && h("p", { class: "quiet" }, "Loading…"),
+          ],
+    ),
+  ]);
+}
+
+interface ContentProps extends Omit<ViewProps, "services" | "server" | "isUnsure"> {
+  readonly isStale: boolean;
+  readonly services: ViewProps["services"] | undefined;
+  readonly status: ServerStatusPage | undefined;
+}
+
+function Content({ services, status, isStale, ...props }: ContentProps) {
+  const { address, report } = props;
+  const isUnsure = isStale || status?.isCutOff === true || status?.isSettled === false;
+  return h("div", { class: isStale ? "stale" : "" }, [
+    status && h(Notices, { status }),
+    report && address.path[0] !== "alarms" && h(AlarmsBanner, { alarms: report.alarms }),
+    services && h(View, { ...props, services, isUnsure, server: grpcAddress(status) }),
   ]);
 }
 
@@ -77,27 +119,44 @@ interface ViewProps {
   readonly gateways: readonly string[];
   readonly report: AlarmReport | undefined;
   readonly server: string;
+  /** Whether the data is old, or may be incomplete. */
+  readonly isUnsure: boolean;
 }
 
-function View({ address, services, gateways, report, server }: ViewProps) {
+function View({ address, services, gateways, report, server, isUnsure }: ViewProps) {
   const { path, query } = address;
-  const [view, namespace = "", name = "", part] = path;
+  const [view, namespace = "", name = "", part, id] = path;
   if (view === "topology") {
     const { service: focus = "", namespace = "", group = "" } = query;
     return h(TopologyView, { services, gateways, focus, namespace, group });
   }
   if (view === "alarms") return h(AlarmsView, { report });
   if (view === "check") return h(CheckView, {});
-  if (view === "agents") return h(AgentsView, {});
+  if (view === "agents") return h(AgentsView, { search: query["q"] ?? "" });
   if (view === "events") return h(EventsView, { query });
-  if (name === "") return h(ServicesView, { services, search: query["q"] ?? "" });
+  if (name === "") return h(ServicesView, { services, report, isUnsure, search: query["q"] ?? "" });
   if (part === "requests")
     return h(TapView, { key: `${namespace}/${name}`, namespace, name, query });
   const period = query["period"] === "hour" ? "hour" : "minutes";
-  return h(ServiceView, { key: `${namespace}/${name}`, namespace, name, period, services, server });
+  const instance = part === "instances" ? id : undefined;
+  return h(ServiceView, {
+    key: path.join("/"),
+    namespace,
+    name,
+    instance,
+    period,
+    services,
+    server,
+  });
 }
 
-function Header({ view, status }: { view: string; status: ServerStatusPage | undefined }) {
+interface HeaderProps {
+  readonly view: string;
+  readonly status: ServerStatusPage | undefined;
+  readonly signOut: (() => void) | undefined;
+}
+
+function Header({ view, status, signOut }: HeaderProps) {
   const links = VIEWS.map(([name, title]) =>
     h("a", { href: viewHref([name]), "aria-current": name === view ? "page" : undefined }, title),
   );
@@ -105,32 +164,12 @@ function Header({ view, status }: { view: string; status: ServerStatusPage | und
     h("a", { class: "brand", href: "#/", "aria-label": "Weir: all services" }, "Weir"),
     h("nav", { "aria-label": "Views" }, links),
     h("p", { class: "replica" }, status && `${status.replicaId} · ${status.softwareVersion}`),
+    signOut &&
+      h("p", { class: "account" }, [
+        status?.caller && h("span", {}, shortIdentity(status.caller)),
+        h("button", { type: "button", onClick: signOut }, "Sign out"),
+      ]),
   ]);
-}
-
-function useAddress(): ViewAddress {
-  const [address, setAddress] = useState(() => parseViewAddress(location.hash));
-  useEffect(() => {
-    const changed = () => setAddress(parseViewAddress(location.hash));
-    addEventListener("hashchange", changed);
-    return () => removeEventListener("hashchange", changed);
-  }, []);
-  const place = address.path.join("/");
-  const former = useRef(place);
-  useEffect(() => {
-    const [view = "services", , name] = address.path;
-    document.title = `${name ?? view} – Weir`;
-    if (former.current === place) return;
-    former.current = place;
-    // Resets the scroll position and the focus, as a browser does when it loads a new page.
-    scrollTo(0, 0);
-    focusContent();
-  }, [place]);
-  return address;
-}
-
-function focusContent(): void {
-  document.getElementById("content")?.focus({ preventScroll: true });
 }
 
 /** Focuses the content without following the link, because the URL fragment selects the view. */

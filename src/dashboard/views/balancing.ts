@@ -2,6 +2,7 @@ import { h } from "preact";
 import { useState } from "preact/hooks";
 import type { OperatorChange } from "../model/command-line.ts";
 import type { ServiceOverview } from "../model/mesh.ts";
+import { formatMoment } from "../model/time-windows.ts";
 import { usePolled } from "../polled.ts";
 
 const REFRESH_MS = 5_000;
@@ -26,57 +27,59 @@ type BalancingProps = {
 
 export function BalancingSection({ service, query, ask }: BalancingProps) {
   const policy = usePolled("policy?", REFRESH_MS, query).answer;
-  const present = policy?.balancing ?? "";
+  if (policy === undefined) return null;
+  const { balancing: present = "", changedBy, changedAtMs } = policy;
+  return h("section", { class: "balancing" }, [
+    h("h2", {}, "Balancing"),
+    h("p", {}, describe(present, service.balancing)),
+    changedAtMs !== undefined &&
+      h("p", { class: "quiet" }, `Set by ${changedBy} at ${formatMoment(changedAtMs)}.`),
+    // The key discards the form's entries whenever the policy changes, because they were edits of the former policy.
+    h(PolicyForm, { key: `${changedAtMs} ${present}`, service, present, ask }),
+  ]);
+}
+
+type PolicyFormProps = Omit<BalancingProps, "query"> & { present: string };
+
+function PolicyForm({ service, present, ask }: PolicyFormProps) {
   const { namespace, name } = service;
-  const [wanted, setWanted] = useState<string | undefined>(undefined);
   const [presentName = "", presentParameters = ""] = present.split("?", 2);
-  const [parameters, setParameters] = useState<string | undefined>(undefined);
-  const chosen = wanted ?? presentName;
-  const given = parameters ?? presentParameters;
+  const [chosen, setChosen] = useState(presentName);
+  const [given, setParameters] = useState(presentParameters);
+  const isListed = presentName === "" || POLICIES.some(([value]) => value === presentName);
   const balancing = chosen === "" || given === "" ? chosen : `${chosen}?${given}`;
   const submit = (event: Event) => {
     event.preventDefault();
     ask({ verb: "policy", namespace, service: name, balancing });
   };
-  return h("section", { class: "balancing" }, [
-    h("h2", {}, "Balancing"),
-    h("p", {}, describe(present, service.balancing)),
-    policy?.changedAtMs !== undefined &&
-      h(
-        "p",
-        { class: "quiet" },
-        `Set by ${policy.changedBy} on ${new Date(policy.changedAtMs).toLocaleString("en-GB")}.`,
-      ),
-    h("form", { onSubmit: submit }, [
-      h("label", { for: "policy" }, "Policy"),
-      h(
-        "select",
-        {
-          id: "policy",
-          value: chosen,
-          onChange: ({ currentTarget }: { currentTarget: HTMLSelectElement }) =>
-            setWanted(currentTarget.value),
-        },
-        [
-          h("option", { value: "" }, "Use the service's default"),
-          ...POLICIES.map(([value, when]) =>
-            h("option", { key: value, value }, `${value}: ${when}`),
-          ),
-        ],
-      ),
-      h("label", { for: "parameters" }, "Parameters (optional)"),
-      h("input", {
-        id: "parameters",
-        value: given,
-        placeholder: "session=cookie:cart",
-        disabled: chosen === "",
-        spellcheck: false,
-        autocomplete: "off",
-        onInput: ({ currentTarget }: { currentTarget: HTMLInputElement }) =>
-          setParameters(currentTarget.value),
-      }),
-      h("button", { type: "submit", disabled: balancing === present }, "Change…"),
-    ]),
+  return h("form", { onSubmit: submit }, [
+    h("label", { for: "policy" }, "Policy"),
+    h(
+      "select",
+      {
+        id: "policy",
+        value: chosen,
+        onChange: ({ currentTarget }: { currentTarget: HTMLSelectElement }) =>
+          setChosen(currentTarget.value),
+      },
+      [
+        h("option", { value: "" }, "Use the service's default"),
+        !isListed && h("option", { value: presentName }, presentName),
+        ...POLICIES.map(([value, when]) => h("option", { key: value, value }, `${value}: ${when}`)),
+      ],
+    ),
+    h("label", { for: "parameters" }, "Parameters (optional)"),
+    h("input", {
+      id: "parameters",
+      value: given,
+      placeholder: "session=cookie:cart",
+      disabled: chosen === "",
+      spellcheck: false,
+      autocomplete: "off",
+      onInput: ({ currentTarget }: { currentTarget: HTMLInputElement }) =>
+        setParameters(currentTarget.value),
+    }),
+    h("button", { type: "submit", disabled: balancing === present }, "Change…"),
   ]);
 }
 

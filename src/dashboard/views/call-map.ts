@@ -1,5 +1,5 @@
 import { h } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { viewHref } from "../model/address.ts";
 import { formatActivity, summarizeConnections } from "../model/connections.ts";
 import { formatFailures, formatRate, formatSuccess } from "../model/format-stats.ts";
@@ -22,6 +22,7 @@ import {
   summarizeGroupProblems,
   summarizeProblems,
 } from "../model/trouble.ts";
+import { useMapWindow } from "./map-window.ts";
 import { textWidth, truncateText } from "./text-width.ts";
 
 /** Above this number of edges, only failing edges have a text label, to keep the map readable. */
@@ -32,6 +33,8 @@ const PADDING = 12;
 
 /** The width of the lock icon and the gap after it, in pixels. */
 const LOCK_WIDTH = 13;
+
+const ARROW_LENGTH = 8;
 
 /** Must match the fonts in topology.css. */
 const FONTS = { name: "600 14px", detail: "12px", label: "600 11px" };
@@ -48,15 +51,14 @@ interface CallMapProps {
 export function CallMap({ services, graph, places, gateways, focus }: CallMapProps) {
   const [isWhole, setIsWhole] = useState(false);
   const { width, height } = places;
-  const window = useRef<HTMLDivElement>(null);
-  useEffect(() => showFirst(window.current, places), [places]);
+  const { frame, scale } = useMapWindow(places, isWhole);
   const known = new Map(services.map((service) => [serviceKey(service), service]));
   const isLabelled = graph.edges.length <= MAX_LABELS;
-  const size = isWhole ? { width: "100%" } : { width, height };
+  const size = { width: width * scale, height: height * scale };
   return h("div", { class: "map" }, [
     h(
       "div",
-      { class: "scroll", ref: window, tabIndex: 0, role: "region", "aria-label": "Service map" },
+      { class: "scroll", ref: frame, tabIndex: 0, role: "region", "aria-label": "Service map" },
       h("svg", { viewBox: `0 0 ${width} ${height}`, ...size }, [
         ...graph.edges.map((edge) =>
           h(Line, { key: edgeKey(edge), edge, points: places.lines.get(edgeKey(edge)) }),
@@ -89,7 +91,7 @@ export function CallMap({ services, graph, places, gateways, focus }: CallMapPro
       h(
         "span",
         {},
-        "Lines run from callers to the services they call. Wider lines carry more requests.",
+        "Arrows point from callers to the services they call. Wider lines carry more requests.",
       ),
       h("span", { class: "key" }, [
         h(
@@ -117,20 +119,21 @@ export function CallMap({ services, graph, places, gateways, focus }: CallMapPro
   ]);
 }
 
-/** Scrolls vertically to the leftmost service, where the call chains start. */
-function showFirst(window: HTMLElement | null, { nodes }: GraphLayout): void {
-  const [first] = [...nodes.values()].sort((a, b) => a.x - b.x || a.y - b.y);
-  if (window !== null && first !== undefined) window.scrollTop = first.y - window.clientHeight / 2;
-}
-
 function Line({ edge, points = [] }: { edge: CallEdge; points: readonly Point[] | undefined }) {
   const [first, ...rest] = points;
   // A service that calls itself has no line; the table below lists it.
   if (first === undefined) return null;
   const width = 1 + Math.min(4, Math.log10(1 + edge.perSecond) * 1.5);
+  const tip = rest.at(-1) ?? first;
+  const base = { x: tip.x - Math.sign(tip.x - first.x) * ARROW_LENGTH, y: tip.y };
+  const d = curve(first, [...rest.slice(0, -1), base]);
+  const half = 3 + width / 2;
   return h("g", { class: isFailing(edge) ? "call failing" : "call" }, [
     h("title", {}, titleOf(edge)),
-    h("path", { d: curve(first, rest), style: { strokeWidth: `${width.toFixed(1)}px` } }),
+    h("path", { d, style: { strokeWidth: `${width.toFixed(1)}px` } }),
+    h("polygon", {
+      points: `${tip.x},${tip.y} ${base.x},${base.y - half} ${base.x},${base.y + half}`,
+    }),
   ]);
 }
 

@@ -8,29 +8,39 @@ import {
   type TrafficRates,
 } from "../model/connections.ts";
 import { formatRate } from "../model/format-stats.ts";
-import type { ServiceTraffic } from "../model/mesh.ts";
-import { NumericCell, StatusIcon, Table, TrafficHeading } from "./parts.ts";
+import type { ConnectionStatsJson, ServiceTraffic } from "../model/mesh.ts";
+import { compareNames } from "../model/sorting.ts";
+import { NumericCell, StatusIcon, TrafficHeading } from "./parts.ts";
+import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 
-const TITLES = [
-  ["Instance"],
-  ["Open", true],
-  ["New/s", true],
-  ["Sent", true],
-  ["Received", true],
+/** The table is above the charts, which must stay in sight. The instances that drop connections come first. */
+const MAX_ROWS = 10;
+
+const COLUMNS: readonly SortableColumn<ConnectionStatsJson & { id: string }>[] = [
+  ["Instance", false, ({ id }) => id],
+  ["Open", true, ({ open }) => open],
+  ["New/s", true, ({ openedPerSecond }) => openedPerSecond],
+  ["Sent", true, ({ sentBytesPerSecond }) => sentBytesPerSecond],
+  ["Received", true, ({ receivedBytesPerSecond }) => receivedBytesPerSecond],
   ["Closed/s"],
-] as const;
+];
 
 export function ConnectionsTable({ endpoints }: { endpoints: ServiceTraffic["endpoints"] }) {
   const rows = endpoints
     .flatMap(({ id, connections }) => (connections ? [{ id, ...connections }] : []))
-    .sort((a, b) => (a.id < b.id ? -1 : 1));
+    .sort(
+      (a, b) => droppedConnectionShare(b) - droppedConnectionShare(a) || compareNames(a.id, b.id),
+    );
   if (rows.length === 0) return null;
   return h("section", { class: "operations" }, [
     h(TrafficHeading, { title: "Connections" }),
-    h(
-      Table,
-      { label: "Connections", titles: TITLES, kind: "neighbours" },
-      rows.map((row) =>
+    sortableTable({
+      label: "Connections",
+      columns: COLUMNS,
+      kind: "neighbours",
+      rows,
+      limit: MAX_ROWS,
+      row: (row) =>
         h("tr", { key: row.id }, [
           h("th", { scope: "row" }, row.id),
           h(NumericCell, { label: "Open" }, String(row.open)),
@@ -44,8 +54,7 @@ export function ConnectionsTable({ endpoints }: { endpoints: ServiceTraffic["end
               .join(", "),
           ]),
         ]),
-      ),
-    ),
+    }),
   ]);
 }
 

@@ -1,43 +1,44 @@
 import { h } from "preact";
-import { type ViewAddress, viewHref } from "../model/address.ts";
+import { instanceHref, type ViewAddress, viewHref } from "../model/address.ts";
 import { describeEvent, isProblemEvent } from "../model/events.ts";
+import { formatCount } from "../model/format-stats.ts";
 import { type MeshEvent, shortServiceName } from "../model/mesh.ts";
+import { searchFor } from "../model/search.ts";
+import { formatMoment } from "../model/time-windows.ts";
+import { changeQuery } from "../navigation.ts";
 import { usePolled } from "../polled.ts";
-import { replaceViewAddress, SearchField, StatusIcon, Table } from "./parts.ts";
+import { SearchField, StatusIcon, Table } from "./parts.ts";
 
 const REFRESH_MS = 2_000;
 
-/** The number of events that the server retains. The view fetches all of them when a filter is set. */
+/** The number of events that the server retains. */
 const ALL = 1_000;
 
 const TROUBLE = "trouble";
 
-const TITLES = [["Time"], ["Event"], ["Service"], ["Instance"], ["Cause"]] as const;
+const TITLES = [["Time"], ["Event"], ["Service"], ["Instance"], ["Address"], ["Cause"]] as const;
 
 export function EventsView({ query }: { query: ViewAddress["query"] }) {
   const { q: search = "", only = "" } = query;
-  const count = search === "" && only === "" ? "" : `count=${ALL}`;
-  const { answer, problem } = usePolled("events", REFRESH_MS, count);
-  const wanted = search.trim().toLowerCase();
+  const { answer, problem } = usePolled("events", REFRESH_MS, `count=${ALL}`);
+  const matches = searchFor(search);
   const shown = answer?.filter((event) => {
-    const { namespace, service, instance, resource } = event;
-    const names = `${namespace}/${service} ${instance} ${resource?.kind ?? ""}`;
-    const isNamed = names.toLowerCase().includes(wanted);
-    return isNamed && (only !== TROUBLE || isProblemEvent(event));
+    const { word, cause } = describeEvent(event);
+    return (
+      matches(word, subjectOf(event), event.instance, event.address, cause) &&
+      (only !== TROUBLE || isProblemEvent(event))
+    );
   });
   return [
     h("div", { class: "bar" }, [
       h("h1", {}, "Events"),
-      h("p", { class: "summary" }, h("span", {}, "changes since this server started")),
+      answer && shown && h("p", { class: "summary" }, extentOf(shown.length, answer.length)),
       h("div", { class: "filters" }, [
         h("label", { class: "check" }, [
           h("input", {
             type: "checkbox",
             checked: only === TROUBLE,
-            onChange: () =>
-              replaceViewAddress(
-                viewHref(["events"], { q: search, only: only === TROUBLE ? "" : TROUBLE }),
-              ),
+            onChange: () => changeQuery({ only: only === TROUBLE ? "" : TROUBLE }),
           }),
           "Only problems",
         ]),
@@ -45,7 +46,7 @@ export function EventsView({ query }: { query: ViewAddress["query"] }) {
           id: "search",
           label: "Search",
           value: search,
-          onChange: (q) => replaceViewAddress(viewHref(["events"], { q, only })),
+          onChange: (q) => changeQuery({ q }),
         }),
       ]),
     ]),
@@ -55,9 +56,7 @@ export function EventsView({ query }: { query: ViewAddress["query"] }) {
       h(
         "p",
         { class: "quiet" },
-        answer?.length === 0
-          ? "No events yet."
-          : "None of the last 1,000 events matches the filter.",
+        answer?.length === 0 ? "No events yet." : "No event matches the filter.",
       ),
     shown !== undefined &&
       shown.length > 0 &&
@@ -69,27 +68,41 @@ export function EventsView({ query }: { query: ViewAddress["query"] }) {
   ];
 }
 
+function extentOf(shown: number, all: number): string {
+  const part = shown === all ? "" : `${shown} of `;
+  return all < ALL
+    ? `${part}${formatCount(all, "event")} since this replica started`
+    : `${part}the latest ${formatCount(all, "event")}; the replica keeps no older events`;
+}
+
+function subjectOf({ kind, namespace, service }: MeshEvent): string {
+  if (kind.startsWith("replica-")) return "control plane";
+  if (service === "") return `all services${namespace && ` in ${namespace}`}`;
+  return shortServiceName(`${namespace}/${service}`);
+}
+
 function EventRow({ event }: { event: MeshEvent }) {
-  const { atMs, namespace, service, instance } = event;
+  const { atMs, namespace, service, instance, address } = event;
   const { urgency, word, cause } = describeEvent(event);
-  const at = new Date(atMs);
-  const isToday = at.toDateString() === new Date().toDateString();
-  const time = isToday ? at.toLocaleTimeString("en-GB") : at.toLocaleString("en-GB");
+  const dateTime = new Date(atMs).toISOString();
   return h("tr", {}, [
-    h("td", { class: "time" }, h("time", { dateTime: at.toISOString() }, time)),
+    h("td", { class: "time" }, h("time", { dateTime }, formatMoment(atMs))),
     h("td", { class: "state" }, [h(StatusIcon, { urgency }), word]),
     h(
       "td",
       {},
       service === ""
-        ? `all services${namespace && ` in ${namespace}`}`
-        : h(
-            "a",
-            { href: viewHref(["services", namespace, service]) },
-            shortServiceName(`${namespace}/${service}`),
-          ),
+        ? subjectOf(event)
+        : h("a", { href: viewHref(["services", namespace, service]) }, subjectOf(event)),
     ),
-    h("td", {}, instance),
+    h(
+      "td",
+      {},
+      instance !== "" && service !== ""
+        ? h("a", { href: instanceHref({ namespace, name: service }, instance) }, instance)
+        : instance,
+    ),
+    h("td", { class: "quiet" }, address),
     h("td", { class: "cause" }, cause),
   ]);
 }

@@ -1,5 +1,7 @@
 import { h } from "preact";
+import { useContext } from "preact/hooks";
 import type { InstanceReport } from "../../shared/core/status-report.ts";
+import { instanceHref } from "../model/address.ts";
 import {
   format4xxShare,
   formatCount,
@@ -8,26 +10,31 @@ import {
   formatSuccess,
   NO_VALUE,
 } from "../model/format-stats.ts";
+import { type InstanceStats, instanceAddress, instanceStateLabel } from "../model/instances.ts";
 import { arrangeLabels } from "../model/labels.ts";
-import {
-  type InstancePageRow,
-  instanceStats,
-  type ServiceTraffic,
-  type TrafficStatsJson,
-} from "../model/mesh.ts";
+import { type InstancePageRow, instanceStats, type ServiceTraffic } from "../model/mesh.ts";
 import { instanceProblems } from "../model/reported.ts";
-import { successShare } from "../model/sorting.ts";
-import { instanceStateLabel } from "../model/trouble.ts";
+import { searchFor } from "../model/search.ts";
+import { compareNames, successShare } from "../model/sorting.ts";
+import { byUrgency, type StateLabel } from "../model/trouble.ts";
+import { changeQuery, ViewQuery } from "../navigation.ts";
 import { RateCell } from "./connections-table.ts";
-import { NumericCell, StatusIcon } from "./parts.ts";
+import { NumericCell, SearchField, StatusIcon, TrafficHeading } from "./parts.ts";
 import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 
-const COLUMNS: readonly SortableColumn<{
-  instance: InstancePageRow;
-  stats: Partial<TrafficStatsJson>;
-}>[] = [
+/** About one screen. The instances with problems come first, and a search finds the others. */
+const MAX_ROWS = 20;
+
+interface Row extends Omit<StateLabel, "why"> {
+  readonly instance: InstancePageRow;
+  readonly stats: InstanceStats;
+  readonly reasons: readonly string[];
+  readonly check: InstanceReport["healthCheck"];
+}
+
+const COLUMNS: readonly SortableColumn<Row>[] = [
   ["Instance", false, ({ instance }) => instance.id],
-  ["State", false, ({ instance, stats }) => instanceStateLabel(instance, stats).word],
+  ["State", false, ({ word }) => word],
   ["Requests/s", true, ({ stats }) => stats.perSecond],
   ["Success %", true, ({ stats }) => successShare(stats)],
   ["4xx %", true, ({ stats }) => stats.refusedShare],
@@ -45,18 +52,39 @@ interface InstancesTableProps {
   readonly instances: readonly InstancePageRow[];
   readonly endpoints: ServiceTraffic["endpoints"];
   readonly reports: readonly InstanceReport[];
-  readonly isLoading: boolean;
   readonly ask: OpenDialog;
 }
 
-export function InstancesTable({
-  instances,
-  endpoints,
-  reports,
-  isLoading,
-  ask,
-}: InstancesTableProps) {
-  if (isLoading) return h("p", { class: "quiet" }, "Loading…");
+type InstancesSectionProps = Omit<InstancesTableProps, "instances"> & {
+  readonly count: number;
+  /** `undefined` until the list has arrived. */
+  readonly instances: InstancesTableProps["instances"] | undefined;
+  readonly problem: string | undefined;
+};
+
+/** Lists a service's instances, with a search. */
+export function InstancesSection({ count, instances, problem, ...props }: InstancesSectionProps) {
+  const { q: search = "" } = useContext(ViewQuery);
+  const note = problem === undefined ? "Loading…" : `Cannot list the instances: ${problem}`;
+  return h("section", { class: "operations" }, [
+    h("div", { class: "bar" }, [
+      h(TrafficHeading, { title: formatCount(count, "instance") }),
+      h(SearchField, {
+        id: "search",
+        label: "Search instances",
+        placeholder: "id, address, state or label",
+        value: search,
+        onChange: (q) => changeQuery({ q }),
+      }),
+    ]),
+    instances === undefined
+      ? h("p", { class: "quiet" }, note)
+      : h(InstancesTable, { ...props, instances, search }),
+  ]);
+}
+
+export function InstancesTable(props: InstancesTableProps & { search?: string }) {
+  const { instances, endpoints, reports, ask, search = "" } = props;
   if (instances.length === 0) {
     return h(
       "p",
@@ -65,42 +93,61 @@ export function InstancesTable({
     );
   }
   const stats = new Map(endpoints.map((one) => [one.id, instanceStats(one)]));
-  const reportOf = ({ id, registrationId }: InstancePageRow): InstanceReport | undefined =>
-    reports.find((one) => one.instanceId === id && one.registrationId === registrationId);
+  const reported = new Map(reports.map((one) => [`${one.instanceId} ${one.registrationId}`, one]));
+  const matches = searchFor(search);
+  const rows = instances
+    .map((one) => rowOf(one, stats.get(one.id), reported.get(`${one.id} ${one.registrationId}`)))
+    .filter(({ instance, word }) => {
+      const { open, collapsed } = arrangeLabels(instance);
+      return matches(instance.id, instanceAddress(instance), word, ...open, ...collapsed);
+    })
+    .sort((a, b) => byUrgency(a, b) || compareNames(a.instance.id, b.instance.id));
+  if (rows.length === 0) return h("p", { class: "quiet" }, `No instance matches “${search}”.`);
   return sortableTable({
     label: "Instances",
     columns: COLUMNS,
     kind: "instances",
-    rows: instances.map((instance) => ({ instance, stats: stats.get(instance.id) ?? {} })),
-    row: (row) =>
-      h(InstanceRow, { key: row.instance.id, ...row, report: reportOf(row.instance), ask }),
+    rows,
+    limit: MAX_ROWS,
+    row: (row) => h(InstanceRow, { key: row.instance.id, ...row, ask }),
   });
 }
 
-type InstanceRowProps = {
-  instance: InstancePageRow;
-  stats: Partial<TrafficStatsJson> | undefined;
-  report: InstanceReport | undefined;
-  ask: OpenDialog;
-};
-
-function InstanceRow({ instance, stats = {}, report, ask }: InstanceRowProps) {
-  const { id, state, effective, priority, leaseRemainingMs } = instance;
+function rowOf(instance: InstancePageRow, stats: InstanceStats = {}, report?: InstanceReport): Row {
   const { urgency, word, why } = instanceStateLabel(instance, stats);
   const causes = (report ? instanceProblems(report) : []).map(({ cause }) => cause);
   const check = report?.healthCheck;
-  const isExplained = state === "unhealthy" && check?.isPassing === false;
-  const reasons = why === "" || isExplained ? causes : [why, ...causes];
+  const isExplained = instance.state === "unhealthy" && check?.isPassing === false;
+  return {
+    instance,
+    stats,
+    check,
+    word,
+    urgency: urgency === "fine" && causes.length > 0 ? "warning" : urgency,
+    reasons: why === "" || isExplained ? causes : [why, ...causes],
+  };
+}
+
+function InstanceRow({
+  instance,
+  stats,
+  urgency,
+  word,
+  reasons,
+  check,
+  ask,
+}: Row & { ask: OpenDialog }) {
+  const { namespace, service: name, id, state, effective, priority, leaseRemainingMs } = instance;
   const toggle = state === "draining" ? "undrain" : "drain";
   return h("tr", {}, [
     h("th", { scope: "row" }, [
-      id,
+      h("a", { href: instanceHref({ namespace, name }, id) }, id),
       " ",
       priority !== 0 && [h(BackupBadge, { priority }), " "],
-      h("span", { class: "address" }, addressText(instance)),
+      h("span", { class: "address" }, instanceAddress(instance)),
     ]),
     h("td", { class: "state", title: check?.target && `${check.target}: ${check.result}` }, [
-      h(StatusIcon, { urgency: urgency === "fine" && causes.length > 0 ? "warning" : urgency }),
+      h(StatusIcon, { urgency }),
       word,
       reasons.map((reason) => [" ", h("span", { class: "why" }, reason)]),
     ]),
@@ -161,10 +208,4 @@ function Action({ verb, instance, ask }: ActionProps) {
     { type: "button", "aria-label": label, onClick: () => ask(verb, instance) },
     VERBS[verb],
   );
-}
-
-function addressText({ address, ports }: InstancePageRow): string {
-  if (address.kind === "unix") return `unix:${address.value}`;
-  const host = address.value.includes(":") ? `[${address.value}]` : address.value;
-  return `${host}:${ports[0]?.port ?? 0}`;
 }

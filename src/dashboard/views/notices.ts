@@ -1,13 +1,19 @@
 import { h } from "preact";
 import { type ServerStatusPage, shortServiceName } from "../model/mesh.ts";
+import { withCode } from "./parts.ts";
 
 export function Notices({ status }: { status: ServerStatusPage }) {
-  const { isSettled, frozen, degraded } = status;
+  const { isSettled, isCutOff, frozen, degraded } = status;
   return h("div", { class: "notices" }, [
     !isSettled &&
       h(Notice, {
         title: "The server is still synchronizing after its start",
         text: "The lists may be incomplete until all instances have reconnected.",
+      }),
+    isCutOff &&
+      h(Notice, {
+        title: "This replica is cut off from the others",
+        text: "The instances and the traffic of the other replicas may be missing or out of date. Open the dashboard of another replica.",
       }),
     ...frozen.map(({ scope, reason }) =>
       h(Notice, {
@@ -21,5 +27,5 @@ export function Notices({ status }: { status: ServerStatusPage }) {
 }
 
 function Notice({ title, text }: { title: string; text: string }) {
-  return h("section", { class: "banner" }, [h("h2", {}, title), h("p", {}, text)]);
+  return h("section", { class: "banner" }, [h("h2", {}, title), h("p", {}, withCode(text))]);
 }

@@ -65,17 +65,20 @@ interface SearchProps {
   readonly label: string;
   readonly value: string;
   readonly onChange: (text: string) => void;
+  readonly placeholder?: string;
   readonly onEnter?: () => void;
   readonly options?: readonly string[];
 }
 
-export function SearchField({ id, label, value, onChange, onEnter, options }: SearchProps) {
+export function SearchField(props: SearchProps) {
+  const { id, label, value, placeholder, onChange, onEnter, options } = props;
   return h("div", { class: "search" }, [
     h("label", { for: id }, label),
     h("input", {
       id,
       type: "search",
       value,
+      placeholder,
       spellcheck: false,
       autocomplete: "off",
       list: options && `${id}-options`,
@@ -94,8 +97,7 @@ export function SearchField({ id, label, value, onChange, onEnter, options }: Se
   ]);
 }
 
-/** Changes the URL fragment without adding an entry to the browser's history. */
-export function replaceViewAddress(address: string): void {
-  history.replaceState(null, "", address);
-  dispatchEvent(new HashChangeEvent("hashchange"));
+/** Shows the commands and flags that a message has between backticks as code. */
+export function withCode(message: string): ComponentChildren {
+  return message.split(/`([^`]+)`/).map((part, i) => (i % 2 === 0 ? part : h("code", {}, part)));
 }

@@ -1,68 +1,44 @@
 import { h } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
+import { formatDuration, formatMoment } from "../model/time-windows.ts";
 import type { RequestError } from "../server.ts";
+import { withCode } from "./parts.ts";
 
 interface ProblemBannerProps {
-  readonly problem: RequestError | undefined;
-  readonly hasAnswer: boolean;
-  readonly tokenGiven: (token: string) => void;
+  readonly problem: RequestError;
+  /** When the oldest data on the page was fetched; `undefined` if the page shows no stale data. */
+  readonly staleSinceMs: number | undefined;
+  readonly signOut: () => void;
 }
 
-export function ProblemBanner({ problem, hasAnswer, tokenGiven }: ProblemBannerProps) {
-  if (problem === undefined) return null;
-  if (problem.status === 401) return h(TokenForm, { refusal: problem.message, tokenGiven });
+export function ProblemBanner({ problem, staleSinceMs, signOut }: ProblemBannerProps) {
   if (problem.status === 403) {
     return h("section", { class: "banner error", role: "alert" }, [
       h("h2", {}, "Permission denied"),
-      h("p", {}, `The server responded: ${problem.message}`),
-      h("button", { type: "button", onClick: () => tokenGiven("") }, "Use another token"),
+      h("p", {}, withCode(`The server responded: ${problem.message}`)),
+      h("button", { type: "button", onClick: signOut }, "Use another token"),
     ]);
   }
   const title =
     problem.status === 0 ? "The server is not responding" : "The server returned an error";
-  return h("section", { class: "banner error", role: "alert" }, [
-    h("h2", {}, title),
-    problem.status !== 0 && h("p", {}, problem.message),
-    h(
-      "p",
-      {},
-      hasAnswer
-        ? "The data below may be stale. The dashboard retries automatically."
-        : "Check that weir server is running. The dashboard retries automatically.",
-    ),
+  // The age is outside the alert, because a screen reader would announce each second.
+  return h("section", { class: "banner error outage" }, [
+    h("div", { role: "alert" }, h("h2", {}, title)),
+    problem.status !== 0 && h("p", {}, withCode(problem.message)),
+    h("p", {}, [
+      staleSinceMs === undefined
+        ? "Check that weir server is running."
+        : h(DataAge, { atMs: staleSinceMs }),
+      " The dashboard retries automatically.",
+    ]),
   ]);
 }
 
-type TokenFormProps = { refusal: string; tokenGiven: (token: string) => void };
-
-function TokenForm({ refusal, tokenGiven }: TokenFormProps) {
-  const [token, setToken] = useState("");
-  const input = useRef<HTMLInputElement>(null);
-  useEffect(() => input.current?.focus(), []);
-  const wasWrong = refusal.includes("another");
-  const submit = (event: Event) => {
-    event.preventDefault();
-    if (token.trim() !== "") tokenGiven(token.trim());
-  };
-  return h("form", { class: "token", onSubmit: submit }, [
-    h("h1", {}, "This server requires a token"),
-    h(
-      "p",
-      {},
-      "Enter a token from the server's --token-file, or create a token with `weir token create --role reader --name NAME --bearer`. The browser keeps the token until you close this tab.",
-    ),
-    wasWrong && h("p", { class: "refusal", role: "alert" }, "The server rejected this token."),
-    h("label", { for: "token" }, "Token"),
-    h("input", {
-      id: "token",
-      ref: input,
-      type: "password",
-      autocomplete: "off",
-      required: true,
-      value: token,
-      onInput: ({ currentTarget }: { currentTarget: HTMLInputElement }) =>
-        setToken(currentTarget.value),
-    }),
-    h("button", { class: "main", type: "submit" }, "Continue"),
-  ]);
+function DataAge({ atMs }: { atMs: number }) {
+  const [nowMs, setNowMs] = useState(Date.now);
+  useEffect(() => {
+    const timer = setInterval(() => setNowMs(Date.now()), 1_000);
+    return () => clearInterval(timer);
+  }, []);
+  return `This page is out of date: it shows the state at ${formatMoment(atMs)}, ${formatDuration(nowMs - atMs)} ago.`;
 }

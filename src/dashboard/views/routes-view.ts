@@ -1,8 +1,9 @@
 import { h } from "preact";
 import { formatLatency, formatRate, formatSuccess } from "../model/format-stats.ts";
 import type { AdminPageBodies } from "../model/mesh.ts";
+import { formatDuration, formatMoment } from "../model/time-windows.ts";
 import { usePolled } from "../polled.ts";
-import { NumericCell, StatusIcon, Table, TrafficHeading } from "./parts.ts";
+import { NumericCell, StatusIcon, Table, TrafficHeading, withCode } from "./parts.ts";
 
 const REFRESH_MS = 2_000;
 
@@ -16,7 +17,7 @@ const ROUTE_TITLES = [
 
 const VERSION_TITLES = [
   ["Version"],
-  ["Requests in this step", true],
+  ["Requests", true],
   ["Failed", true],
   ["p50 ms", true],
   ["p90 ms", true],
@@ -54,10 +55,19 @@ export function RoutesSection({ query }: { query: string }) {
   ];
 }
 
+function ago(atMs: number): string {
+  return `${formatDuration(Date.now() - atMs)} ago, at ${formatMoment(atMs)}`;
+}
+
 function Rollout({ rollout }: { rollout: NonNullable<Page["rollout"]> }) {
-  const { to, state, detail, steps, step, waitsFor, isStalled, isOver } = rollout;
+  const { to, state, detail, steps, step, waitsFor, isStalled, isOver, exceptions } = rollout;
   const percent = rollout.servedPercent ?? rollout.percent;
-  const versions = Object.entries({ New: rollout.newVersion, Old: rollout.oldVersion });
+  // At 100 %, the old version gets no requests, so the server compares with its earlier figures.
+  const old = (steps[step] ?? 0) < 100 ? "Old, in this step" : "Old, in the earlier steps";
+  const versions = Object.entries({
+    "New, in this step": rollout.newVersion,
+    [old]: rollout.oldVersion,
+  });
   const isTrouble =
     isStalled || state === "rolled-back" || state === "failing" || percent > rollout.percent;
   return h("section", { class: "routes" }, [
@@ -65,17 +75,25 @@ function Rollout({ rollout }: { rollout: NonNullable<Page["rollout"]> }) {
     h("p", {}, [
       isTrouble && h(StatusIcon, { urgency: "warning" }),
       h("strong", {}, state.replaceAll("-", " ")),
-      `: ${detail}.`,
+      withCode(`: ${detail}.`),
     ]),
     h("p", {}, [
       h("progress", { max: 100, value: percent, "aria-label": "Traffic share of the new version" }),
       ` ${percent} %, ${isOver ? "finished at" : "at"} step ${step + 1} of ${steps.length} (${steps.join(", ")} %)`,
     ]),
+    h(
+      "p",
+      { class: "quiet" },
+      `Started ${ago(rollout.startedAtMs)}. Last changed ${ago(rollout.changedAtMs)}.`,
+    ),
+    exceptions.map((line) =>
+      h("p", { key: line }, [h(StatusIcon, { urgency: "warning" }), withCode(line)]),
+    ),
     waitsFor.map((line) => h("p", { key: line, class: "quiet" }, `Waiting for ${line}.`)),
     versions.some(([, stats]) => stats?.requests) &&
       h(
         Table,
-        { label: "Requests in this step", titles: VERSION_TITLES, kind: "neighbours" },
+        { label: "Requests by version", titles: VERSION_TITLES, kind: "neighbours" },
         versions.map(([name, stats]) =>
           h("tr", { key: name }, [
             h("th", { scope: "row" }, name),

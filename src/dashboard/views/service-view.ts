@@ -1,5 +1,5 @@
 import { h } from "preact";
-import { useMemo, useState } from "preact/hooks";
+import { useContext, useMemo, useState } from "preact/hooks";
 import { serviceHref, viewHref } from "../model/address.ts";
 import type { OperatorChange } from "../model/command-line.ts";
 import {
@@ -20,20 +20,23 @@ import {
   type TrafficStatsJson,
 } from "../model/mesh.ts";
 import { callerProblems } from "../model/reported.ts";
+import { compareNames, successShare } from "../model/sorting.ts";
 import { RECENT_WINDOW } from "../model/time-windows.ts";
-import { summarizeProblems } from "../model/trouble.ts";
+import { SOME_FAIL, summarizeProblems } from "../model/trouble.ts";
+import { ViewQuery } from "../navigation.ts";
 import { usePolled } from "../polled.ts";
 import { BalancingSection } from "./balancing.ts";
 import { ChangeDialog } from "./change-dialog.ts";
 import { ConnectionsTable, RateCell } from "./connections-table.ts";
 import { ExternalEndpoints } from "./external-endpoints.ts";
-import { InstancesTable, type OpenDialog } from "./instances-table.ts";
+import { InstancesSection, InstancesTable, type OpenDialog } from "./instances-table.ts";
 import { OperationsTable } from "./operations-table.ts";
-import { NumericCell, StatusIcon, Table, TrafficHeading } from "./parts.ts";
+import { NumericCell, StatusIcon, TrafficHeading } from "./parts.ts";
 import { ImportedInstances } from "./regions-view.ts";
 import { ReportedProblems } from "./reported-problems.ts";
 import { RoutesSection } from "./routes-view.ts";
 import { RulesSection } from "./rules-view.ts";
+import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 import { TrafficChart } from "./traffic-chart.ts";
 
 const REFRESH_MS = 2_000;
@@ -55,11 +58,14 @@ const LATENCIES = [
   { label: "p99", colour: "second", dash: [6, 3] },
 ];
 
-type ServiceViewProps = ServiceName & Omit<KnownServiceProps, "service">;
+type ServiceViewProps = ServiceName &
+  Omit<KnownServiceProps, "service"> & { instance: string | undefined };
 
-export function ServiceView({ namespace, name, ...props }: ServiceViewProps) {
+export function ServiceView({ namespace, name, instance, ...props }: ServiceViewProps) {
   const service = props.services.find((one) => one.namespace === namespace && one.name === name);
   if (service === undefined) return h(UnknownService, { namespace, name });
+  if (instance !== undefined && service.region === undefined)
+    return h(OneInstance, { service, id: instance, server: props.server });
   if (service.isRouted) return h(RoutedService, { service, ...props });
   if (service.configuredBy) return h(ConfiguredService, { service, ...props });
   return h(service.region === undefined ? KnownService : ImportedService, { service, ...props });
@@ -86,34 +92,82 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
     h(Charts, { traffic: traffic.answer, period }),
     h(OperationsTable, { operations: traffic.answer?.operations ?? [] }),
     h(RoutesSection, { query }),
-    external && h(ExternalEndpoints, { external, measured: traffic.answer?.endpoints ?? [] }),
-    (external === undefined || service.instances > 0) &&
-      h("section", {}, [
-        h(TrafficHeading, { title: formatCount(service.instances, "instance") }),
-        h(InstancesTable, {
-          instances: instances.answer ?? [],
-          endpoints: traffic.answer?.endpoints ?? [],
-          reports: reported?.instances ?? [],
-          isLoading: instances.answer === undefined,
-          ask: (verb, instance) => setChange(changeOf(verb, instance)),
-        }),
-      ]),
-    h(RulesSection, { query }),
     h("div", { class: "columns" }, [
-      h(Neighbours, {
-        title: "Called by",
-        none: NO_CALLS,
-        calls: callersOf(service),
-      }),
+      h(Neighbours, { title: "Called by", none: NO_CALLS, calls: callersOf(service) }),
       external === undefined &&
         h(Neighbours, {
           title: "Calls",
           none: "This service is not calling any other service.",
           calls: calleesOf(service, services),
         }),
-      h(BalancingSection, { service, query, ask: setChange }),
     ]),
-    change && h(ChangeDialog, { change, server, close: () => setChange(undefined) }),
+    external && h(ExternalEndpoints, { external, measured: traffic.answer?.endpoints ?? [] }),
+    (external === undefined || service.instances > 0) &&
+      h(InstancesSection, {
+        count: service.instances,
+        instances: instances.answer,
+        problem: instances.problem?.message,
+        endpoints: traffic.answer?.endpoints ?? [],
+        reports: reported?.instances ?? [],
+        ask: (verb, instance) => setChange(changeOf(verb, instance)),
+      }),
+    h(RulesSection, { query }),
+    h("div", { class: "columns" }, h(BalancingSection, { service, query, ask: setChange })),
+    change &&
+      h(ChangeDialog, {
+        change,
+        instances: instances.answer ?? [],
+        server,
+        close: () => setChange(undefined),
+      }),
+  ];
+}
+
+/** The target of a link to an instance. */
+function OneInstance({
+  service,
+  id,
+  server,
+}: {
+  service: ServiceOverview;
+  id: string;
+  server: string;
+}) {
+  const query = queryOf(service);
+  const endpoints = usePolled("traffic?", REFRESH_MS, query).answer?.endpoints ?? [];
+  const { answer: instances, problem } = usePolled("instances?", REFRESH_MS, query);
+  const reports = usePolled("reported?", REFRESH_MS, query).answer?.instances ?? [];
+  const [change, setChange] = useState<OperatorChange | undefined>(undefined);
+  const own = instances?.find((one) => one.id === id);
+  const name = shortServiceName(serviceKey(service));
+  const ask: OpenDialog = (verb, instance) => setChange(changeOf(verb, instance));
+  const note =
+    instances === undefined
+      ? (problem?.message ?? "Loading…")
+      : `${name} has no instance ${id} now. Its events may say why.`;
+  return [
+    h("div", { class: "bar" }, [
+      h("h1", {}, [
+        h("a", { class: "parent", href: serviceHref(service) }, name),
+        h("span", { class: "parent", "aria-hidden": "true" }, " / "),
+        id,
+      ]),
+      h("a", { href: viewHref(["events"], { q: `${name} ${id}` }) }, "Events of this instance"),
+    ]),
+    h(ConnectionsTable, { endpoints: endpoints.filter((one) => one.id === id) }),
+    own === undefined
+      ? h("p", { class: "quiet" }, note)
+      : h("section", {}, [
+          h(TrafficHeading, { title: "Instance" }),
+          h(InstancesTable, { instances: [own], endpoints, reports, ask }),
+        ]),
+    change &&
+      h(ChangeDialog, {
+        change,
+        instances: instances ?? [],
+        server,
+        close: () => setChange(undefined),
+      }),
   ];
 }
 
@@ -204,25 +258,28 @@ function Heading({ service, period }: { service: ServiceOverview; period?: keyof
     ]),
     h("p", { class: "summary classes" }, [
       classes.map((text) => h("span", {}, text)),
-      classes.length > 0 && h("span", {}, `in the ${RECENT_WINDOW}`),
+      classes.length > 0 && h("span", { class: "window" }, `in the ${RECENT_WINDOW}`),
     ]),
   ];
 }
 
 function changeOf(
   verb: Parameters<OpenDialog>[0],
-  { namespace, service, id, registrationId, effective }: InstancePageRow,
+  { namespace, service, id, registrationId }: InstancePageRow,
 ): OperatorChange {
   const name = { namespace, service, instance: id };
-  if (verb === "weight") return { verb, ...name, weight: null, why: effective.why };
-  return { verb, ...name, registration: registrationId };
+  if (verb === "weight") return { verb, ...name, weight: null };
+  return { verb, ...name, ...(verb === "evict" && { registration: registrationId }) };
 }
 
 function Periods({ service, period }: { service: ServiceOverview; period: keyof typeof PERIODS }) {
+  const query = useContext(ViewQuery);
   const links = Object.entries(PERIODS).map(([name, { title }]) => {
-    const query = name === "minutes" ? "" : `?period=${name}`;
     const isShown = name === period;
-    const href = `${serviceHref(service)}${query}`;
+    const href = viewHref(["services", service.namespace, service.name], {
+      ...query,
+      period: name === "minutes" ? "" : name,
+    });
     return h("a", { key: name, href, "aria-current": isShown ? "true" : undefined }, title);
   });
   return h("nav", { class: "choice", "aria-label": "Time range of the charts" }, links);
@@ -279,25 +336,32 @@ function calleesOf(service: ServiceOverview, services: readonly ServiceOverview[
     );
 }
 
-const NEIGHBOUR_TITLES = [
-  ["Service"],
-  ["Requests/s", true],
-  ["Success %", true],
-  ["p99 ms", true],
-] as const;
+/** The tables are above the instances, which must stay within reach. Failing calls come first. */
+const MAX_NEIGHBOURS = 8;
+
+const NEIGHBOUR_COLUMNS: readonly SortableColumn<Calls>[] = [
+  ["Service", false, ({ key }) => shortServiceName(key)],
+  ["Requests/s", true, ({ perSecond }) => perSecond],
+  ["Success %", true, successShare],
+  ["p99 ms", true, ({ p99Ms }) => p99Ms],
+];
 
 type NeighboursProps = { title: string; none: string; calls: readonly Calls[] };
 
 function Neighbours({ title, none, calls }: NeighboursProps) {
-  const rows = [...calls].sort((a, b) => (a.key < b.key ? -1 : 1));
+  const rank = ({ failedShare }: Calls) => (failedShare < SOME_FAIL ? 1 : 0);
+  const rows = calls.toSorted((a, b) => rank(a) - rank(b) || compareNames(a.key, b.key));
   return h("section", {}, [
     h(TrafficHeading, { title }),
     rows.length === 0
       ? h("p", { class: "quiet" }, none)
-      : h(
-          Table,
-          { label: title, titles: NEIGHBOUR_TITLES, kind: "neighbours" },
-          rows.map(({ key, ...stats }) =>
+      : sortableTable({
+          label: title,
+          columns: NEIGHBOUR_COLUMNS,
+          kind: "neighbours",
+          rows,
+          limit: MAX_NEIGHBOURS,
+          row: ({ key, ...stats }) =>
             h("tr", { key }, [
               h(
                 "th",
@@ -314,8 +378,7 @@ function Neighbours({ title, none, calls }: NeighboursProps) {
               h(NumericCell, { label: "Success", unit: " %" }, formatSuccess(stats)),
               h(NumericCell, { label: "p99", unit: " ms" }, formatLatency(stats.p99Ms)),
             ]),
-          ),
-        ),
+        }),
   ]);
 }
 

@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { useMemo } from "preact/hooks";
-import { serviceHref, viewHref } from "../model/address.ts";
+import { serviceHref } from "../model/address.ts";
 import {
   format4xxShare,
   formatCount,
@@ -12,15 +12,20 @@ import {
   type ServiceOverview,
   serviceKey,
   serviceRole,
+  shortServiceName,
   type TrafficTrends,
   totalPerSecond,
 } from "../model/mesh.ts";
+import { searchFor } from "../model/search.ts";
 import { successShare } from "../model/sorting.ts";
 import { RECENT_WINDOW } from "../model/time-windows.ts";
-import { type ProblemSummary, sortByProblems } from "../model/trouble.ts";
+import { type ProblemSummary, sortByProblems, summarizeMesh } from "../model/trouble.ts";
+import { changeQuery } from "../navigation.ts";
 import { usePolled } from "../polled.ts";
+import type { AlarmReport } from "./alarms-view.ts";
 import { RateCell } from "./connections-table.ts";
-import { NumericCell, replaceViewAddress, SearchField, StatusIcon } from "./parts.ts";
+import { FoundInstances } from "./found-instances.ts";
+import { NumericCell, SearchField, StatusIcon } from "./parts.ts";
 import { RegionsSection } from "./regions-view.ts";
 import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 import { SparkLine } from "./spark-line.ts";
@@ -40,23 +45,28 @@ const COLUMNS: readonly SortableColumn<ReturnType<typeof sortByProblems>[number]
   ["Problems"],
 ];
 
-type ServicesViewProps = { services: readonly ServiceOverview[]; search: string };
+interface ServicesViewProps {
+  readonly services: readonly ServiceOverview[];
+  readonly report: AlarmReport | undefined;
+  readonly isUnsure: boolean;
+  readonly search: string;
+}
 
-export function ServicesView({ services, search }: ServicesViewProps) {
+export function ServicesView({ services, report, isUnsure, search }: ServicesViewProps) {
   const trends = usePolled("trends", TRENDS_MS, "imports&configured").answer;
   const all = useMemo(() => sortByProblems(services), [services]);
-  const shown = all.filter(({ service }) =>
-    serviceKey(service).includes(search.trim().toLowerCase()),
-  );
+  const matches = searchFor(search);
+  const shown = all.filter(({ service }) => matches(shortServiceName(serviceKey(service))));
   return [
     h("div", { class: "bar" }, [
       h("h1", {}, "Services"),
-      h(Summary, { all }),
+      h(Summary, { services, report, isUnsure }),
       h(SearchField, {
         id: "search",
         label: "Search",
         value: search,
-        onChange: (q) => replaceViewAddress(viewHref(["services"], { q })),
+        placeholder: "service or instance",
+        onChange: (q) => changeQuery({ q }),
       }),
     ]),
     services.length === 0 && h(NoServices, {}),
@@ -77,20 +87,19 @@ export function ServicesView({ services, search }: ServicesViewProps) {
             minutes: trends?.[serviceKey(service)],
           }),
       }),
+    search.trim() !== "" && h(FoundInstances, { search: search.trim() }),
     h(RegionsSection, {}),
   ];
 }
 
-function Summary({ all }: { all: ReturnType<typeof sortByProblems> }) {
-  const instances = all.reduce((sum, { service }) => sum + service.instances, 0);
-  const perSecond = totalPerSecond(all.map(({ service }) => service));
-  const troubled = all.filter(({ trouble }) => ["error", "warning"].includes(trouble.urgency));
+function Summary({ services, report, isUnsure }: Omit<ServicesViewProps, "search">) {
+  const instances = services.reduce((sum, service) => sum + service.instances, 0);
   return h("p", { class: "summary" }, [
-    h("span", {}, formatCount(all.length, "service")),
+    h("span", {}, formatCount(services.length, "service")),
     h("span", {}, formatCount(instances, "instance")),
-    h("span", {}, `${formatRate(perSecond)} requests/s`),
-    h("span", {}, troubled.length === 0 ? "no problems" : `${troubled.length} with problems`),
-    h("span", {}, `traffic of the ${RECENT_WINDOW}`),
+    h("span", {}, `${formatRate(totalPerSecond(services))} requests/s`),
+    h("span", {}, isUnsure ? "current state unknown" : summarizeMesh(services, report)),
+    h("span", { class: "window" }, `traffic of the ${RECENT_WINDOW}`),
   ]);
 }
 

@@ -1,17 +1,22 @@
 import { h } from "preact";
-import { useEffect, useMemo, useState } from "preact/hooks";
-import { serviceHref, type ViewAddress, viewHref } from "../model/address.ts";
+import { useEffect, useState } from "preact/hooks";
+import { serviceHref, type ViewAddress } from "../model/address.ts";
 import { formatCount, formatLatency, NO_VALUE } from "../model/format-stats.ts";
 import { shortServiceName } from "../model/mesh.ts";
 import {
   appendTapBatch,
   EMPTY_TAP,
+  filteredRows,
   formatRequestOutcome,
   type TapBatch,
+  type TapFilter,
   type TapState,
+  withFilterChanged,
 } from "../model/tapped.ts";
+import { formatMoment } from "../model/time-windows.ts";
+import { changeQuery } from "../navigation.ts";
 import { pollPage } from "../polled.ts";
-import { NumericCell, replaceViewAddress, StatusIcon, Table } from "./parts.ts";
+import { NumericCell, StatusIcon, Table } from "./parts.ts";
 
 const POLL_MS = 500;
 
@@ -20,6 +25,7 @@ const TITLES = [
   ["Status"],
   ["Request"],
   ["ms", true],
+  ["Caller"],
   ["Instance"],
   ["Agent"],
   ["Notes"],
@@ -30,13 +36,9 @@ type TapViewProps = { namespace: string; name: string; query: ViewAddress["query
 export function TapView({ namespace, name, query }: TapViewProps) {
   const { only = "", agent = "" } = query;
   const [isPaused, setPaused] = useState(false);
-  const filter = new URLSearchParams({ namespace, service: name, agent });
-  if (only === "failed") filter.set("failed", "");
-  const { tapped, problem } = useTap(filter.toString(), isPaused);
-  const choose = (change: Record<string, string>) =>
-    replaceViewAddress(
-      viewHref(["services", namespace, name, "requests"], { only, agent, ...change }),
-    );
+  const filter = { onlyFailed: only === "failed", agent };
+  const { tapped, problem } = useTap(namespace, name, filter, isPaused);
+  const rows = filteredRows(tapped, filter);
   return [
     h("div", { class: "bar" }, [
       h("h1", {}, [
@@ -53,11 +55,15 @@ export function TapView({ namespace, name, query }: TapViewProps) {
           h("input", {
             type: "checkbox",
             checked: only === "failed",
-            onChange: () => choose({ only: only === "failed" ? "" : "failed" }),
+            onChange: () => changeQuery({ only: only === "failed" ? "" : "failed" }),
           }),
           "Only failed",
         ]),
-        h(AgentChoice, { agent, ids: tapped.agentIds, choose: (agent) => choose({ agent }) }),
+        h(AgentChoice, {
+          agent,
+          ids: tapped.knownAgentIds,
+          choose: (agent) => changeQuery({ agent }),
+        }),
         h(
           "button",
           { type: "button", onClick: () => setPaused(!isPaused) },
@@ -65,34 +71,39 @@ export function TapView({ namespace, name, query }: TapViewProps) {
         ),
       ]),
     ]),
-    h(Coverage, { tapped, problem, isPaused }),
-    tapped.rows.length > 0 &&
+    h(Coverage, { tapped: { ...tapped, rows }, problem, isPaused }),
+    rows.length > 0 &&
       h(
         Table,
         { label: "Live requests", titles: TITLES, kind: "requests" },
-        tapped.rows.map((row) => h(Row, { key: row.number, row })),
+        rows.map((row) => h(Row, { key: row.number, row })),
       ),
   ];
 }
 
-/** Polls a tap and collects its requests. Changing the filter clears the list. */
-function useTap(filter: string, isPaused: boolean) {
-  const empty = useMemo(
-    () => ({ filter, tapped: EMPTY_TAP, problem: undefined as string | undefined }),
-    [filter],
-  );
-  const [state, setState] = useState(empty);
+/** Polls a tap and collects its requests. */
+function useTap(namespace: string, service: string, filter: TapFilter, isPaused: boolean) {
+  const [state, setState] = useState({
+    filter,
+    tapped: EMPTY_TAP,
+    problem: undefined as string | undefined,
+  });
   useEffect(() => {
     if (isPaused) return;
+    const query = new URLSearchParams({ namespace, service, agent: filter.agent });
+    if (filter.onlyFailed) query.set("failed", "");
     const gone = new AbortController();
     // The id uses `Math.random`, because `crypto.randomUUID` needs HTTPS.
-    const path = `tap?${filter}&id=page-${Math.random().toString(36).slice(2)}`;
+    const path = `tap?${query}&id=page-${Math.random().toString(36).slice(2)}`;
     void pollPage(path, POLL_MS, gone.signal, (answer, refusal) => {
       const batch = answer as TapBatch | undefined;
       // Polling stops after a 403, because each further poll would add a denial to the audit log.
       if (refusal?.status === 403) gone.abort();
       setState((former) => {
-        const { tapped } = former.filter === filter ? former : empty;
+        const tapped =
+          former.filter === filter
+            ? former.tapped
+            : withFilterChanged(former.tapped, former.filter, filter, Date.now());
         const problem = refusal?.message;
         return {
           filter,
@@ -102,8 +113,8 @@ function useTap(filter: string, isPaused: boolean) {
       });
     });
     return () => gone.abort();
-  }, [filter, isPaused]);
-  return state.filter === filter ? state : empty;
+  }, [filter.agent, filter.onlyFailed, isPaused]);
+  return state;
 }
 
 type AgentChoiceProps = { agent: string; ids: readonly string[]; choose: (agent: string) => void };
@@ -148,7 +159,7 @@ function summaryOf(
       : `Tapping ${formatCount(agentIds.length, "agent")}.`,
     rows.length === 0 && "No requests yet.",
     leftOut > 0 && `${formatCount(leftOut, "more request")} arrived too quickly to be shown.`,
-    missedUntilMs !== undefined && `Requests before ${timeOf(missedUntilMs)} may be missing.`,
+    missedUntilMs !== undefined && `Requests before ${formatMoment(missedUntilMs)} may be missing.`,
   ]
     .filter(Boolean)
     .join(" ");
@@ -157,7 +168,11 @@ function summaryOf(
 function Row({ row }: { row: TapState["rows"][number] }) {
   const { atMs, isFailed, status, method, path, durationMs, endpoint, agent, direction } = row;
   return h("tr", {}, [
-    h("td", { class: "time" }, h("time", { dateTime: new Date(atMs).toISOString() }, timeOf(atMs))),
+    h(
+      "td",
+      { class: "time" },
+      h("time", { dateTime: new Date(atMs).toISOString() }, formatMoment(atMs)),
+    ),
     h("td", { class: "state" }, [
       h(StatusIcon, { urgency: isFailed ? "error" : "fine" }),
       row.grpcCode ?? (status || NO_VALUE),
@@ -165,12 +180,9 @@ function Row({ row }: { row: TapState["rows"][number] }) {
     ]),
     h("td", { class: "request" }, h("code", {}, `${method} ${path}`)),
     h(NumericCell, { label: "Duration", unit: " ms" }, formatLatency(durationMs)),
+    h("td", {}, shortServiceName(row.caller ?? NO_VALUE)),
     h("td", {}, endpoint || NO_VALUE),
     h("td", {}, `${agent} (${direction})`),
     h("td", {}, formatRequestOutcome(row)),
   ]);
-}
-
-function timeOf(atMs: number): string {
-  return new Date(atMs).toLocaleTimeString("en-GB");
 }

@@ -15,11 +15,13 @@ import {
   OTHER_CLIENTS,
 } from "../model/graph.ts";
 import { type ServiceOverview, serviceKey, shortServiceName } from "../model/mesh.ts";
+import { searchFor } from "../model/search.ts";
 import { successShare } from "../model/sorting.ts";
 import { RECENT_WINDOW } from "../model/time-windows.ts";
+import { changeQuery } from "../navigation.ts";
 import { CallMap } from "./call-map.ts";
 import { RateCell } from "./connections-table.ts";
-import { NumericCell, replaceViewAddress, SearchField } from "./parts.ts";
+import { NumericCell, SearchField } from "./parts.ts";
 import { type SortableColumn, sortableTable } from "./sortable-table.ts";
 
 const COLUMNS: readonly SortableColumn<CallEdge>[] = [
@@ -42,7 +44,12 @@ interface TopologyViewProps {
 export function TopologyView({ services, gateways, focus, namespace, group }: TopologyViewProps) {
   /** The text in the search field; `undefined` once the text matches a service name. */
   const [typed, setTyped] = useState<string | undefined>(undefined);
-  const keys = services.map(serviceKey);
+  // A caller such as a batch job is on the map without being a service.
+  const keys = [...new Set([...services.map(serviceKey), ...callGraph(services, "").keys])].filter(
+    (key) => key !== OTHER_CLIENTS,
+  );
+  const matches = searchFor(typed ?? "");
+  const similar = keys.filter((key) => matches(shortServiceName(key)));
   const calls = callGraph(services, focus);
   const wantsGroups =
     namespace !== "" || (group === "" ? needsNamespaceGroups(calls) : group === "namespace");
@@ -54,11 +61,12 @@ export function TopologyView({ services, gateways, focus, namespace, group }: To
   const show = (key: string | undefined) => {
     if (key === undefined) return;
     setTyped(undefined);
-    focusOn(key);
+    changeQuery({ service: key, namespace: "", group: "" });
   };
   const changed = (text: string) => {
     setTyped(text);
-    show(text === "" ? "" : keys.find((key) => shortServiceName(key) === text));
+    const name = shortServiceName(text.trim().toLowerCase());
+    show(name === "" ? "" : keys.find((key) => shortServiceName(key) === name));
   };
   const silent = services
     .filter(({ callers }) => callers.length === 0)
@@ -69,7 +77,7 @@ export function TopologyView({ services, gateways, focus, namespace, group }: To
       h("h1", {}, "Topology"),
       h("p", { class: "summary" }, [
         focus === "" ? h(Scope, { calls, namespace, isGrouped }) : h(Focus, { focus }),
-        h("span", {}, `traffic of the ${RECENT_WINDOW}`),
+        h("span", { class: "window" }, `traffic of the ${RECENT_WINDOW}`),
       ]),
       h(SearchField, {
         id: "focus",
@@ -77,18 +85,33 @@ export function TopologyView({ services, gateways, focus, namespace, group }: To
         value: typed ?? shortServiceName(focus),
         options: keys.map(shortServiceName),
         onChange: changed,
-        onEnter: () => show(keys.find((key) => key.includes(typed ?? focus))),
+        onEnter: () => show(typed === undefined ? undefined : similar[0]),
       }),
     ]),
-    graph.edges.length === 0 && h(NoCalls, { focus }),
-    graph.edges.length > 0 && h(CallMap, { services, graph, places, gateways, focus }),
+    typed !== undefined &&
+      h("p", { class: "coverage", role: "status" }, describeMatches(typed, similar)),
+    graph.edges.length === 0 && h(NoCalls, { focus, isKnown: keys.includes(focus) }),
+    graph.edges.length > 0 &&
+      h(CallMap, {
+        key: `${focus} ${namespace} ${isGrouped}`,
+        services,
+        graph,
+        places,
+        gateways,
+        focus,
+      }),
     graph.edges.length > 0 && h(Calls, { graph, isOpen: focus !== "" }),
     focus === "" && silent.length > 0 && graph.edges.length > 0 && h(IdleServices, { silent }),
   ];
 }
 
-function focusOn(key: string): void {
-  replaceViewAddress(viewHref(["topology"], { service: key }));
+function describeMatches(typed: string, [first, ...others]: readonly string[]): string {
+  if (first === undefined) return `No service has “${typed}” in its name, so the map is unchanged.`;
+  const more =
+    others.length === 0
+      ? ""
+      : ` The text also matches ${formatCount(others.length, "other service")}.`;
+  return `Press Enter to show only ${shortServiceName(first)}.${more}`;
 }
 
 type ScopeProps = { calls: CallGraph; namespace: string; isGrouped: boolean };
@@ -118,7 +141,13 @@ function Focus({ focus }: { focus: string }) {
   ];
 }
 
-function NoCalls({ focus }: { focus: string }) {
+function NoCalls({ focus, isKnown }: { focus: string; isKnown: boolean }) {
+  if (focus !== "" && !isKnown)
+    return h(
+      "section",
+      { class: "empty" },
+      h("h2", {}, `There is no service ${shortServiceName(focus)}`),
+    );
   return h("section", { class: "empty" }, [
     h("h2", {}, focus === "" ? "No calls yet" : `${shortServiceName(focus)} has no recent calls`),
     h(

@@ -10,6 +10,8 @@ const NARROW = { width: 390, height: 760 };
 /** A generous timeout, because the machine may be busy. */
 const PATIENCE_MS = 60_000;
 
+type ChangeVerb = "Drain" | "Undrain" | "Evict";
+
 interface Traffic {
   readonly services: readonly {
     readonly name: string;
@@ -46,6 +48,36 @@ export class DashboardPageDriver {
         () => undefined,
       );
     });
+  }
+
+  /** For the steps of a scenario that no method covers. */
+  get page(): Page {
+    return this.#page;
+  }
+
+  /** Waits until a table row that contains `name` also has `text`. */
+  async rowShows(name: string, text: string | RegExp): Promise<void> {
+    const rows = this.#page.locator("tbody tr", { hasText: name });
+    await rows.filter({ hasText: text }).first().waitFor();
+  }
+
+  /** Opens an instance's dialog. */
+  async ask(verb: ChangeVerb, instance: string): Promise<void> {
+    await this.#page.getByRole("button", { name: `${verb} ${instance}`, exact: true }).click();
+    await this.#page.getByRole("dialog").getByText(`weir ${verb.toLowerCase()}`).waitFor();
+  }
+
+  async confirm(action: string): Promise<void> {
+    await this.#page.getByRole("dialog").getByRole("button", { name: action, exact: true }).click();
+  }
+
+  /** Waits for a dialog's outcome, and closes the dialog. @returns the whole status message */
+  async dismiss(outcome: string): Promise<string> {
+    const status = this.#page.getByRole("dialog").getByRole("status");
+    const text = await status.filter({ hasText: outcome }).innerText();
+    await this.#page.keyboard.press("Escape");
+    await status.waitFor({ state: "detached" });
+    return text;
   }
 
   /** Opens a view and waits until its data has loaded. */
@@ -100,19 +132,12 @@ export class DashboardPageDriver {
     return found;
   }
 
-  /** Drains or evicts an instance from the service view. @returns the dialog's status message */
-  async change(verb: "Drain" | "Evict", instance: string, outcome: string): Promise<string> {
-    const page = this.#page;
-    await page.getByRole("button", { name: `${verb} ${instance}`, exact: true }).click();
-    const dialog = page.getByRole("dialog");
-    await dialog.getByText(`weir ${verb.toLowerCase()}`).waitFor();
+  /** Changes an instance from the service view. @returns the dialog's status message */
+  async change(verb: ChangeVerb, instance: string, outcome: string): Promise<string> {
+    await this.ask(verb, instance);
     await this.check(`${verb} dialog`);
-    await dialog.getByRole("button", { name: verb, exact: true }).click();
-    await dialog.getByText(outcome).waitFor();
-    const text = await dialog.getByRole("status").innerText();
-    await page.keyboard.press("Escape");
-    await dialog.waitFor({ state: "detached" });
-    return text;
+    await this.confirm(verb);
+    return this.dismiss(outcome);
   }
 
   /** Sets a weight, and waits until the table shows it. */

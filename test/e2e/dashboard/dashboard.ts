@@ -2,6 +2,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { isDeepStrictEqual } from "node:util";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { findChromium } from "../../support/third-party/chromium.ts";
 import {
@@ -12,6 +13,11 @@ import {
 import { buildRunOutcome, type RunOutcome, type RunScale } from "../harness/scale.ts";
 import { type Program, type SpawnedProgram, Stage } from "../harness/stage.ts";
 import { type DashboardPageDriver, openDashboard } from "./dashboard-page.ts";
+import { incident } from "./incident.ts";
+import { largeMesh } from "./large-mesh.ts";
+import { replicas } from "./replicas.ts";
+import { runScenario, type Scenario } from "./scenario.ts";
+import { secured } from "./secured.ts";
 
 const SHOP = fileURLToPath(new URL("../harness/shop-worker.ts", import.meta.url));
 
@@ -37,18 +43,51 @@ const RESOURCES = `
   spec: { allow: [{ callers: [edge], methods: [GET], paths: ["/plans/*"] }] }
 `;
 
-/**
- * Compares the dashboard in a browser with the API while a mesh grows from 0 to 50 services. Drains one instance and
- * evicts another from the page, and kills a third.
- */
-export function runDashboardTest(
-  { settleAfter, dashboard: scale }: RunScale,
+/** The small scale omits these scenarios, because each waits for real timeouts or starts many processes. */
+const SCENARIOS: Readonly<Record<string, Scenario>> = {
+  incident,
+  "large-mesh": largeMesh,
+  replicas,
+  secured,
+};
+
+/** Runs the shop and then the scenarios. `--only` selects `shop` or one scenario. */
+export async function runDashboardTest(
+  scale: RunScale,
   say: (line: string) => void,
 ): Promise<RunOutcome> {
   const browser = findChromium();
   if (browser === undefined) {
     throw new Error("no browser is installed; try: apt-get install chromium");
   }
+  const all = ["shop", ...Object.keys(SCENARIOS)];
+  const { only = scale.isSmall ? "shop" : undefined } = scale;
+  if (only !== undefined && !all.includes(only))
+    throw new Error(`--only must be one of ${all.join(", ")}`);
+  const figures: Record<string, number> = {};
+  const shortfalls: string[] = [];
+  for (const name of only === undefined ? all : [only]) {
+    say(name);
+    const scenario = SCENARIOS[name];
+    const outcome = await (scenario
+      ? runScenario(scenario, browser, say)
+      : runShop(scale, browser, say));
+    for (const [figure, value] of Object.entries(outcome.result.figures))
+      figures[figure] = (figures[figure] ?? 0) + value;
+    shortfalls.push(...outcome.shortfalls.map((text) => `${name}: ${text}`));
+  }
+  return buildRunOutcome("dashboard", figures, shortfalls);
+}
+
+/**
+ * Compares the dashboard in a browser with the API while a mesh grows from 0 to 50 services. Drains one instance and
+ * evicts another from the page, and kills a third.
+ */
+function runShop(
+  { settleAfter, dashboard: scale }: RunScale,
+  browser: string,
+  say: (line: string) => void,
+): Promise<RunOutcome> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter });
     const page = await openDashboard(stage, browser, plane.adminAddress);
@@ -131,7 +170,7 @@ async function changeInstances(
   const expected = [`killed Expired`, `${SERVICE}-2 Evicted`, `${SERVICE}-1 Draining`];
   return [
     ...(drained.includes("stopped using the instance") ? [] : [`the drain ended with: ${drained}`]),
-    ...(JSON.stringify(states) === JSON.stringify(shown)
+    ...(isDeepStrictEqual(states, shown)
       ? []
       : [`instances are ${JSON.stringify(states)}, but ${JSON.stringify(shown)} is shown`]),
     ...(events.join() === expected.join() ? [] : [`events are ${events}, not ${expected}`]),

@@ -38,9 +38,11 @@ test.skipIf(executablePath === "")(
     expect((await new AxeBuilder({ page }).analyze()).violations).toEqual([]);
 
     await page.getByLabel("Only failed").check();
-    await page.getByText("Tapping 2 agents. No requests yet.").waitFor();
-    await page.getByLabel("Agent", { exact: true }).selectOption("web");
+    await waitUntil(async () => expect(await requests()).toEqual(["GET /bad"]));
+    const agents = page.getByLabel("Agent", { exact: true });
+    await agents.selectOption("web");
     await page.getByText("Tapping 1 agent. No requests yet.").waitFor();
+    expect(await agents.locator("option").allInnerTexts()).toEqual(["All agents", "batch", "web"]);
     await sendRoutedHttp1(web.listenAddress, "/well");
     mesh.statuses.push(500, 500);
     await sendRoutedHttp1(batch.listenAddress, "/other");
