@@ -1,11 +1,10 @@
 # Prometheus 2.42 or newer, for a cluster after `weir init`. Prometheus is a member like any other: an agent on its
-# machine renews its certificate and follows rotations of the CA. Run both as the same user:
+# machine renews its certificate and follows rotations of the CA. It starts Prometheus once the certificate exists:
 #
 #   weir token create --role reader --name prometheus
-#   WEIR_JOIN=TOKEN weir agent --workload-dir /run/weir
-#   prometheus --config.file packaging/prometheus/prometheus-secure.yml
+#   WEIR_JOIN=TOKEN weir agent --workload-dir /run/weir -- prometheus --config.file packaging/prometheus/prometheus-secure.yml
 #
-# Name all replicas in both lists.
+# Name all replicas in both lists, and start them with --admin 0.0.0.0:7401, because that port is on loopback by default.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

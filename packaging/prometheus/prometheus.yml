@@ -1,4 +1,5 @@
-# Prometheus 2.42 or newer, for the mesh of one machine (`weir dev`). For a cluster, name all replicas in both lists.
+# Prometheus 2.42 or newer, for the mesh of one machine (`weir dev`). For a cluster, name all replicas in both lists,
+# and open their admin ports with --admin.
 #
 #   prometheus --config.file packaging/prometheus/prometheus.yml
 #
