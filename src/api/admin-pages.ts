@@ -128,6 +128,10 @@ export interface AdminPages {
 
 export type ProblemRow = Omit<ReportedAlarm, "isFiring"> & {
   readonly evidence?: TrafficEvidence | undefined;
+  /** `RULE SUBJECT` of the problem that this one follows from. */
+  readonly causedBy?: string | undefined;
+  /** The other services whose problems follow from this one. */
+  readonly affects?: readonly string[] | undefined;
 };
 
 /** The type of a body after JSON serialisation, in which maps become objects. */

@@ -25,6 +25,7 @@ import { tapBatchFromWire } from "../telemetry/wire/tap.ts";
 import { AGENT_SERVICES } from "./agent-services.ts";
 import { ALARM_REPORT_CODEC } from "./alarms.ts";
 import { SERVICE_CALLERS_CODEC } from "./callers.ts";
+import { diagnosisFromWire } from "./diagnosis.ts";
 import { DRAIN_REPORT_CODEC } from "./registry.ts";
 import { SERVER_STATUS_CODEC } from "./server.ts";
 import { SERVICE_TRAFFIC_CODEC, TRAFFIC_DETAIL_CODEC } from "./traffic.ts";
@@ -56,6 +57,7 @@ export const GRPC_SERVICES = {
     methods: {
       getStatus: { read: SERVER_STATUS_CODEC.read },
       listMembers: { read: CLUSTER_MESSAGE.read },
+      diagnose: { read: diagnosisFromWire },
       listAlarms: { read: ALARM_REPORT_CODEC.read },
       listAgents: {
         read: ({ agents, replicaId }: admin.ListAgentsResponse) => ({

@@ -7,6 +7,7 @@ const IS_REPEATABLE: {
   readonly [Service in keyof ServiceApis]: Record<keyof ServiceApis[Service], boolean>;
 } = {
   admin: {
+    diagnose: true,
     evict: false,
     getStatus: true,
     getTraffic: true,

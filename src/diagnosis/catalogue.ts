@@ -1,5 +1,6 @@
 import { ACCESS_RULES } from "./access-rules.ts";
 import { CALLER_RULES } from "./caller-rules.ts";
+import { CAUSE_RULES } from "./cause-rules.ts";
 import { CERTIFICATE_RULES } from "./certificate-rules.ts";
 import { CLUSTER_RULES } from "./cluster-rules.ts";
 import { DOCKER_RULES } from "./docker-rules.ts";
@@ -23,7 +24,7 @@ import { TRAFFIC_RULES } from "./traffic-rules.ts";
 import { XDS_POLICY_RULES } from "./xds-policy-rules.ts";
 import { XDS_RULES } from "./xds-rules.ts";
 
-/** The rules that need only data from the API, so that `weir check` can run them itself. */
+/** The rules whose findings do not depend on the alarms file. */
 const OF_SHARED_FACTS: readonly DiagnosisRule[] = [
   ...CERTIFICATE_RULES,
   ...SERVER_RULES,
@@ -42,6 +43,7 @@ const OF_SHARED_FACTS: readonly DiagnosisRule[] = [
   ...XDS_RULES,
   ...XDS_POLICY_RULES,
   ...CALLER_RULES,
+  ...CAUSE_RULES.filter(({ alarm }) => alarm === undefined),
   {
     id: "alarms-not-delivered",
     severity: "warning",
@@ -58,9 +60,10 @@ const OF_SHARED_FACTS: readonly DiagnosisRule[] = [
   },
 ];
 
-/** Rules that only a replica's alarms can evaluate, because they need its measurements and configured limits. */
+/** The rules that the alarms evaluate, so that the thresholds and exceptions in the alarms file apply to their findings too. */
 const OF_ALARMS_ONLY: readonly DiagnosisRule[] = [
   ...TRAFFIC_RULES,
+  ...CAUSE_RULES.filter(({ alarm }) => alarm !== undefined),
   ...IDENTITY_RULES,
   ...ROLLOUT_RULES,
   ...GATEWAY_RULES,
@@ -71,10 +74,7 @@ export const ALL_DIAGNOSIS_RULES: readonly DiagnosisRule[] = [
   ...OF_ALARMS_ONLY,
 ];
 
-/**
- * The rules for `weir check` and the dashboard. Rules that only replicas can run report their findings even before the
- * alarm fires.
- */
+/** The rules for `weir check` and the dashboard. They report the problem of an alarm even before the alarm fires. */
 export const FINDING_RULES: readonly DiagnosisRule[] = [
   ...OF_SHARED_FACTS,
   ...OF_ALARMS_ONLY.map(

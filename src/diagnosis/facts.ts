@@ -16,10 +16,11 @@ import type { ReportedStatus } from "../shared/core/status-report.ts";
 import type { CaExpiryStatus, SecurityMode } from "../shared/core/trust.ts";
 import type { TrafficIncidents } from "../telemetry/core/health/service-health.ts";
 import type { CertificateFacts } from "./check-probe.ts";
+import type { MeshCauses } from "./incidents/causes.ts";
 
 /**
- * The input of the diagnosis rules. A replica reads it from memory, and `weir check` through the API. Facts that are
- * unavailable are `undefined`, so that rules can distinguish "healthy" from "unknown".
+ * The input of the diagnosis rules. A replica reads it from memory, and `weir check` adds what only it can see. Facts
+ * that are unavailable are `undefined`, so that rules can distinguish "healthy" from "unknown".
  */
 export interface MeshFacts {
   /** The version of the program that evaluates the rules. */
@@ -48,7 +49,8 @@ export interface MeshFacts {
   /** Replicas that use a copy of another replica's key; `undefined` without a CA. */
   readonly clonedReplicaIds?: readonly string[] | undefined;
   readonly sharedHolders?: readonly string[] | undefined;
-  /** This field and the following fields are available only to a replica's alarms. */
+  /** This field and the following fields are available only to a replica. */
+  readonly causes?: MeshCauses | undefined;
   readonly ca?: CaExpiryStatus | undefined;
   readonly rollouts?: readonly RolloutFacts[];
   readonly gatewayCertificates?: readonly GatewayCertificateFacts[];
@@ -102,15 +104,15 @@ export interface ServiceFacts extends ServiceSummary {
   readonly instances: readonly InstanceFacts[] | undefined;
   /** The policy that an operator set. It overrides the `policy` that the instances registered. */
   readonly operatorPolicy?: string | undefined;
-  /** Traffic measurements, available only to a replica's alarms. */
+  /** Traffic measurements. */
   readonly measured?: ServiceMeasurements | undefined;
 }
 
 export interface ServiceMeasurements {
   /** The number of healthy instances that send heartbeats. While expiry is frozen, silent instances also count. */
   readonly usableCount: number;
-  /** Whether an operator is draining one of the service's instances. */
-  readonly isMuted: boolean;
+  /** Whether an operator has recently put every instance into maintenance. */
+  readonly isPlannedOutage: boolean;
   /** Whether the latest requests failed, and callers have not stopped calling. */
   readonly hasFailingCallers: boolean;
   readonly incidents: TrafficIncidents;

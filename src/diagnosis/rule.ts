@@ -10,6 +10,9 @@ export type Severity = (typeof SEVERITIES)[number];
 /** The share of a capacity limit that triggers a warning. The remainder leaves headroom for a spike. */
 export const NEAR_LIMIT_SHARE = 0.8;
 
+/** The `forMs` of an alarm that fires only as the cause of another alarm. */
+export const ONLY_AS_CAUSE = Number.POSITIVE_INFINITY;
+
 /** Describes an alarm during the `resolveAfter` period that follows its problem. */
 export const PROBLEM_ENDED =
   "The problem has ended. Its alarm is resolved shortly unless the problem returns.";
@@ -23,7 +26,7 @@ export interface RuleViolation {
   readonly fix: string;
   /** Defaults to the rule's severity. */
   readonly severity?: Severity;
-  /** Whether an operator is working on the subject. A muted finding neither starts nor ends an alarm. */
+  /** Whether an operator has caused the problem on purpose. A muted finding neither starts nor ends an alarm. */
   readonly isMuted?: boolean;
   readonly evidence?: TrafficEvidence;
 }
@@ -88,7 +91,7 @@ export function evaluateDiagnosisRules<Facts extends MeshFacts>(
     const { id, severity, why, raises = id } = rule;
     const found = resultOf(rule, facts);
     (found === undefined ? notChecked : checked).push(id);
-    for (const one of found ?? []) {
+    for (const { isMuted: _, evidence: __, ...one } of found ?? []) {
       findings.push({ id, severity, why, ...one });
       known.add(`${raises} ${one.subject}`);
     }

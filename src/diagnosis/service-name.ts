@@ -4,3 +4,9 @@ import { DEFAULT_NAMESPACE } from "../shared/core/names.ts";
 export function cliServiceName({ namespace, name }: { namespace: string; name: string }): string {
   return namespace === DEFAULT_NAMESPACE ? name : `${namespace}/${name}`;
 }
+
+/** Like `cliServiceName`, for `NAMESPACE/NAME`. */
+export function cliNameOfKey(key: string): string {
+  const prefix = `${DEFAULT_NAMESPACE}/`;
+  return key.startsWith(prefix) ? key.slice(prefix.length) : key;
+}

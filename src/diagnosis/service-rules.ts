@@ -2,10 +2,12 @@ import { isValidBalancing, policyNameIn } from "../balancing/core/balancing.ts";
 import { POLICY_NAMES } from "../balancing/core/policy.ts";
 import { closestWord } from "../shared/config/closest.ts";
 import { formatCountOf } from "../shared/core/counted.ts";
+import { joinHostPort } from "../shared/core/host-port.ts";
 import type { ServiceDefaults } from "../shared/core/instance.ts";
 import { KUBE_POD_KEY } from "../shared/core/kubernetes-metadata.ts";
 import { describeHealthCheck, findInstanceReport } from "../shared/core/status-report.ts";
 import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
+import { explainCrash, explainProblem } from "./incidents/explanation.ts";
 import { returnCommand } from "./maintenance-rules.ts";
 import { newInstanceFix } from "./new-instance-fix.ts";
 import { kubectlCommandFor } from "./pods.ts";
@@ -40,7 +42,6 @@ export function perServiceCheck(find: OfService): DiagnosisRule["find"] {
       find(service, facts, limit).map((found) => ({
         subject: cliServiceName(service),
         ...found,
-        ...(service.measured?.isMuted && { isMuted: true }),
       })),
     );
 }
@@ -73,12 +74,11 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
       perServiceCheck((service, facts) => {
         if (!isDown(service)) return [];
         const { instances = [] } = service;
-        const list = weirCommand(facts, `endpoints ${cliServiceName(service)}`);
         if (instances.length === 0)
           return [
             {
-              what: "The service has no instance left, and its latest requests failed.",
-              fix: list,
+              what: `The service has no instance left, and its latest requests failed.${explainCrash(facts, cliServiceName(service))}`,
+              fix: `${newInstanceFix(facts, cliServiceName(service))}    # or start its application again. If the service was removed on purpose, stop its callers`,
             },
           ];
         const resting = instances.filter((one) => one.isInMaintenance);
@@ -87,10 +87,12 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
             {
               what: `The service has no healthy instance apart from those in maintenance: ${abbreviateList(instanceIdsOf(resting))}.`,
               fix: `${returnCommand(facts, service, resting[0]?.instance.id)}    # or start another instance`,
+              ...(service.measured?.isPlannedOutage && { isMuted: true }),
             },
           ];
         const what = `The service has ${formatCountOf(instances.length, "instance")} and none is healthy: ${abbreviateList(instanceIdsOf(instances))}.`;
-        return [explainUnhealthy(what, list, instances, facts)];
+        const found = explainUnhealthy(what, instances, facts);
+        return [{ ...found, what: found.what + explainProblem(facts, cliServiceName(service)) }];
       }),
     ),
   },
@@ -105,7 +107,6 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
       return when(sick.length > 0 && sick.length < instances.length, () =>
         explainUnhealthy(
           `The service has unhealthy instances (${sick.length} of ${instances.length}): ${abbreviateList(instanceIdsOf(sick))}.`,
-          weirCommand(facts, `endpoints ${cliServiceName(service)}`),
           sick,
           facts,
         ),
@@ -129,8 +130,7 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
   {
     id: "all-suspect",
     severity: "error",
-    title:
-      "All instances of a service have stopped sending heartbeats, and remain listed only because lease expiry is frozen",
+    title: "All instances of a service have stopped sending heartbeats, but remain listed",
     why: "The instances still receive requests, although they may all have stopped.",
     find: ofInstances((service, facts) => {
       const usable = usableInstancesOf(service);
@@ -159,11 +159,11 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     id: "lease-overdue",
     severity: "warning",
     title: "Instances have missed heartbeats, and less than a third of their lease remains",
-    why: "The process that renews the lease has stopped, is hung or cannot reach the control plane. The instance is removed when its lease expires.",
+    why: "The process that renews the lease has stopped, is hung or cannot reach the control plane. Unless it returns, Weir removes the instance, but keeps the last instance of a service for a day.",
     find: ofInstances((service, facts) => {
       const silent = service.instances.filter(isLeaseOverdue);
       return when(silent.length > 0, () => ({
-        what: `Heartbeats are overdue for ${silent.length} of ${service.instances.length} instances: ${abbreviateList(instanceIdsOf(silent))}.`,
+        what: `Heartbeats are overdue for ${silent.length} of ${service.instances.length} instances: ${abbreviateList(instanceIdsOf(silent))}.${keptText(silent)}`,
         fix: `${weirCommand(facts, `evict ${cliServiceName(service)} ${silent[0]?.instance.id}`)}    # if the instance has stopped. Otherwise renew its lease with an agent or with weir register`,
       }));
     }),
@@ -250,8 +250,17 @@ function isDown(service: ServiceFacts): boolean {
 }
 
 /** Whether an instance has missed two of its three lease renewals. */
-export function isLeaseOverdue({ leaseRemainingMs, instance }: InstanceFacts): boolean {
+export function isLeaseOverdue({
+  leaseRemainingMs,
+  instance,
+}: Pick<InstanceFacts, "leaseRemainingMs" | "instance">): boolean {
   return leaseRemainingMs < instance.leaseMs / 3;
+}
+
+function keptText(silent: readonly InstanceFacts[]): string {
+  const kept = instanceIdsOf(silent.filter(({ state }) => state === "suspect"));
+  if (kept.length === 0) return "";
+  return ` Weir keeps ${abbreviateList(kept)} beyond the lease, because the fault may be in the network or the control plane.`;
 }
 
 /** Describes the defaults that instances register: `a, b: http1/least_request; c: grpc/the agent's policy`. */
@@ -279,13 +288,9 @@ function inWords({
   return `${protocol}/${policy || "the agent's policy"}`;
 }
 
-/**
- * Adds the result of a failing health check to a finding, if an agent has reported one.
- * @param list the command that lists the service's instances
- */
+/** Adds the result of a failing health check to a finding, if an agent has reported one. */
 function explainUnhealthy(
   what: string,
-  list: string,
   sick: readonly InstanceFacts[],
   { reported }: MeshFacts,
 ): Omit<RuleViolation, "subject"> {
@@ -294,20 +299,28 @@ function explainUnhealthy(
     if (check === undefined || check.isPassing) continue;
     return {
       what: `${what} The health check of ${one.instance.id} reports: ${describeHealthCheck(check)}.`,
-      fix: `${kubectlCommandFor(one, "describe pod") ?? list}    # then repair the application, or correct its health check`,
+      fix: `${kubectlCommandFor(one, "describe pod") ?? probeCommand(one)}    # then repair the application, or correct its health check`,
     };
   }
-  return { what, fix: probeAdvice(list, sick[0]) };
+  return { what, fix: probeAdvice(sick[0]) };
 }
 
-function probeAdvice(list: string, sick: InstanceFacts | undefined): string {
+function probeAdvice(sick: InstanceFacts | undefined): string {
   const describe = kubectlCommandFor(sick, "describe pod");
   if (describe !== undefined)
     return `${describe}    # the pod's events show the result of the probe`;
-  return `${list}    # then test the path or port of the health check: curl -v http://${addressOf(sick)}/`;
+  const remedy =
+    sick?.state === "suspect"
+      ? "if it responds, restart its agent. Otherwise start the instance or its machine again"
+      : "then start or repair the application, or correct its health check";
+  return `${probeCommand(sick)}    # ${remedy}`;
 }
 
-function addressOf(listing: InstanceFacts | undefined): string {
-  const port = listing?.instance.ports[0]?.port ?? 0;
-  return `${listing?.instance.address.value ?? "HOST"}:${port}`;
+/** Returns a command that tests whether the instance accepts connections and responds. */
+function probeCommand(sick: InstanceFacts | undefined): string {
+  const { address, ports: [{ port = 0, protocol = "http1" } = {}] = [] } = sick?.instance ?? {};
+  const host = address?.value ?? "HOST";
+  if (address?.kind === "unix") return `nc -vzU '${host.replaceAll("'", "'\\''")}'`;
+  if (protocol !== "http1") return `nc -vz ${host} ${port}`;
+  return `curl -v http://${joinHostPort(host, port)}/`;
 }

@@ -1,6 +1,6 @@
 import { formatCountOf } from "../shared/core/counted.ts";
 import { type ServiceKey, splitServiceKey } from "../shared/core/names.ts";
-import { SEVERAL_ADDRESSES_CHECK } from "../shared/core/status-report.ts";
+import { type ClosedPort, SEVERAL_ADDRESSES_CHECK } from "../shared/core/status-report.ts";
 import { OTHER_SERVICES_LABEL } from "../telemetry/core/unknown-services.ts";
 import type { MeshFacts } from "./facts.ts";
 import {
@@ -118,9 +118,14 @@ function findClosedPorts(facts: MeshFacts, isServiceUp: boolean): RuleViolation[
       subject,
       what: toSentence(`connections are refused at ${abbreviateList(places)}: ${ports[0]?.reason}`),
       fix: `${weirCommand(facts, `endpoints ${subject}`)}    # then start the missing instance, or correct the agent's upstream`,
-      ...(measured?.isMuted && { isMuted: true }),
+      ...((measured?.isPlannedOutage || ports.every(awaitsDrained)) && { isMuted: true }),
     };
   });
+}
+
+/** Whether a port is closed because its upstream names one instance, which an operator has drained. */
+function awaitsDrained({ isServiceUp, reason }: ClosedPort): boolean {
+  return isServiceUp && reason.endsWith(" is draining");
 }
 
 function subjectOf(key: string): string {

@@ -6,6 +6,7 @@ import type {
   TrafficThresholds,
 } from "../telemetry/core/health/service-health.ts";
 import type { ServiceMeasurements } from "./facts.ts";
+import { explainByResource, explainProblem, roughDuration } from "./incidents/explanation.ts";
 import { abbreviateList, type DiagnosisRule, type RuleViolation, weirCommand } from "./rule.ts";
 import { cliServiceName } from "./service-name.ts";
 import { perServiceCheck } from "./service-rules.ts";
@@ -38,19 +39,29 @@ type Description = Pick<RuleViolation, "what" | "evidence">;
 
 type Measured = Pick<ServiceMeasurements, "incidents"> & { readonly usableCount?: number };
 
-/** @param includesRouted whether to check names that only a Route defines, whose backends have their own findings */
+/** @param isOfRefusals whether the mesh's own rules are the cause. These also apply to names that only a Route defines. */
 function ofTraffic(
   find: (measured: Measured, limit: number) => Description | undefined,
-  includesRouted = false,
+  isOfRefusals = false,
 ): DiagnosisRule["find"] {
   return (facts, limit) => {
     const check = (subject: string, measured: Measured | undefined): RuleViolation[] => {
       const found = measured && find(measured, limit);
-      return found ? [{ ...found, subject, fix: weirCommand(facts, `stat ${subject}`) }] : [];
+      if (found === undefined) return [];
+      const { durationMs = 0, sinceLastFailureMs = 0 } = found.evidence ?? {};
+      const explanation = isOfRefusals
+        ? explainByResource(facts, subject, durationMs + sinceLastFailureMs)
+        : explainProblem(facts, subject);
+      return [
+        {
+          ...found,
+          subject,
+          what: found.what + explanation,
+          fix: weirCommand(facts, `stat ${subject}`),
+        },
+      ];
     };
-    const others = (facts.routedOnly ?? []).filter(
-      ({ isExternal }) => isExternal || includesRouted,
-    );
+    const others = (facts.routedOnly ?? []).filter(({ isExternal }) => isExternal || isOfRefusals);
     const registered = perServiceCheck((one) => check(cliServiceName(one), one.measured))(
       facts,
       limit,
@@ -80,7 +91,7 @@ export const TRAFFIC_RULES: readonly DiagnosisRule[] = [
     find: (facts) =>
       (facts.failingRoutes ?? []).map(({ name, problems }) => ({
         subject: name,
-        what: `In the service's Route, ${abbreviateList(problems)}.`,
+        what: `In the service's Route, ${abbreviateList(problems)}.${explainByResource(facts, name, 0)}`,
         fix: `${weirCommand(facts, `get route ${name}`)}    # correct the Route, or start instances that match it`,
       })),
   },
@@ -152,18 +163,14 @@ function describe(
   if (incident === undefined) return undefined;
   const { failures, total, operation, cause, durationMs, sinceLastFailureMs } = incident;
   const share = failures / total;
-  const names = [operation, cause].filter((one) => one !== "").join(", ");
+  const [scope, commonest] = incident.isOfOperation ? [` for ${operation}`, ""] : ["", operation];
+  const names = [commonest, cause].filter((one) => one !== "").join(", ");
   const counts = `${failures} of ${total} within ${roughDuration(durationMs)}`;
-  const summary = `${rounded(100 * share)} % of ${unit}s ${predicate}: ${counts}${names && `; most frequent: ${names}`}.`;
+  const summary = `${rounded(100 * share)} % of ${unit}s${scope} ${predicate}: ${counts}${names && `; most frequent: ${names}`}.`;
   const missing = formatCountOf(incident.missingSuccesses, `more good ${unit}`);
-  const recovery = ` This last happened ${roughDuration(sinceLastFailureMs)} ago, and the service counts as recovered after ${missing}.`;
+  const recovery = ` This last happened ${roughDuration(sinceLastFailureMs)} ago, and the ${scope ? "operation" : "service"} counts as recovered after ${missing}.`;
   const what = sinceLastFailureMs < EXPLAIN_AFTER_MS ? summary : summary + recovery;
   return { what, evidence: { share, operation, cause, durationMs, sinceLastFailureMs } };
-}
-
-function roughDuration(ms: number): string {
-  const unitMs = ms < 120_000 ? 1_000 : 60_000;
-  return formatDuration(Math.max(1, Math.round(ms / unitMs)) * unitMs);
 }
 
 function rounded(value: number): number {

@@ -1,11 +1,15 @@
 import { AGENT_CONVERTER } from "../../discovery/agent-status.ts";
-import type { AdminServiceServer } from "../../gen/weir/v1/admin.ts";
+import type { AdminServiceServer, DiagnoseRequest } from "../../gen/weir/v1/admin.ts";
 import { CLUSTER_MESSAGE, STANDALONE_CLUSTER_SUMMARY } from "../../replication/cluster-status.ts";
+import { MeshError } from "../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../shared/core/names.ts";
+import { invalidArgument } from "../../shared/core/violations.ts";
 import { unaryHandler } from "../../shared/grpc/server/handler.ts";
 import { msToDuration } from "../../shared/wire/duration.ts";
 import { ALARM_REPORT_CODEC, type AlarmReport } from "../alarms.ts";
 import { SERVICE_CALLERS_CODEC } from "../callers.ts";
+import { diagnosisToWire } from "../diagnosis.ts";
+import type { Diagnosis, DiagnosisQuestion } from "../finding.ts";
 import type { AdminService, RegistryService } from "../registry-service.ts";
 import { SERVER_STATUS_CODEC } from "../server.ts";
 import { SERVICE_TRAFFIC_CODEC, TRAFFIC_DETAIL_CODEC } from "../traffic.ts";
@@ -17,11 +21,28 @@ import {
   serviceNameFromWire,
 } from "./lease-keys.ts";
 
+/** The texts of a question appear in every finding, so their length multiplies. */
+const MAX_QUESTION_TEXT = 1_000;
+
+export interface AlarmsService {
+  report(): AlarmReport;
+  diagnose(question: DiagnosisQuestion): Promise<Diagnosis>;
+}
+
+function questionFromWire(request: DiagnoseRequest): DiagnosisQuestion {
+  const { clientVersion, serverAddress, commandFlags } = request;
+  if (clientVersion.length + serverAddress.length + commandFlags.length > MAX_QUESTION_TEXT) {
+    const description = `must have at most ${MAX_QUESTION_TEXT} characters together with client_version and server_address`;
+    throw invalidArgument([{ field: "command_flags", description }]);
+  }
+  return { ...request, namespace: namespaceFromWire(request) };
+}
+
 export function adminHandlers(
   admin: AdminService,
   registry: RegistryService,
   traffic: TrafficService,
-  alarms: () => AlarmReport = () => ({ alarms: [], channels: [], isSending: false }),
+  alarms?: AlarmsService,
 ): AdminServiceServer {
   return {
     listAgents: unaryHandler((request, { principal }) => {
@@ -45,7 +66,15 @@ export function adminHandlers(
     listAlarms: unaryHandler((_request, { principal }) => {
       // Only checks the permission: `status` throws if the caller may not read the server's status.
       admin.status(principal);
-      return ALARM_REPORT_CODEC.write(alarms());
+      return ALARM_REPORT_CODEC.write(
+        alarms?.report() ?? { alarms: [], channels: [], isSending: false },
+      );
+    }),
+    diagnose: unaryHandler(async (request, { principal }) => {
+      admin.status(principal);
+      if (alarms === undefined)
+        throw new MeshError("UNIMPLEMENTED", "this server makes no diagnosis");
+      return diagnosisToWire(await alarms.diagnose(questionFromWire(request)));
     }),
     listTraffic: unaryHandler((request, { principal }) => {
       const page = traffic.list(principal, namespaceFromWire(request), pageFromWire(request));

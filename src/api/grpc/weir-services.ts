@@ -3,11 +3,10 @@ import { AdminServiceService } from "../../gen/weir/v1/admin.ts";
 import { PolicyServiceService } from "../../gen/weir/v1/policy.ts";
 import type { HealthRegistry } from "../../shared/grpc/server/health.ts";
 import type { GrpcService } from "../../shared/grpc/server/server.ts";
-import type { AlarmReport } from "../alarms.ts";
 import type { PolicyService } from "../policy-service.ts";
 import type { AdminService, RegistryService } from "../registry-service.ts";
 import type { TrafficService } from "../traffic-service.ts";
-import { adminHandlers } from "./admin-server.ts";
+import { type AlarmsService, adminHandlers } from "./admin-server.ts";
 import { discoveryDefinition, discoveryHandlers } from "./discovery-server.ts";
 import { policyHandlers } from "./policy-server.ts";
 import { reflectionServices } from "./reflection.ts";
@@ -22,7 +21,7 @@ export function weirGrpcServices(options: {
   readonly admin: AdminService;
   readonly traffic: TrafficService;
   readonly policies: PolicyService;
-  readonly alarms?: () => AlarmReport;
+  readonly alarms?: AlarmsService;
   readonly health: HealthRegistry;
 }): GrpcService[] {
   const { registry, watches, admin, traffic, policies, health } = options;

@@ -177,7 +177,7 @@ export function assembleReplica(
     drops,
     (key) => isExternal(discovery.find(key)),
   );
-  const told = (one: ServiceTraffic) => traffic.reported(one);
+  const told = (one: ServiceTraffic, peer?: string) => traffic.reported(one, peer);
   const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told, drops };
   const limits = new LimitDivider({ replicaId, clock, knowledge, peers: options.cluster });
   const silentMsOf = (id: string): number =>

@@ -280,7 +280,7 @@ async function startServer(
   const pages = { ...probes.pages, ...adminPages(plane, alarms) };
   background.defer(publishHealth(probes.whyNotReady, health));
   const others = [...plane.features.grpc(), resourceService(plane.access.resources)];
-  const services = weirGrpcServices({ ...plane.access, health, others, alarms: alarms.report });
+  const services = weirGrpcServices({ ...plane.access, health, others, alarms });
   const [changes, files] = [adminPostRoutes(plane.access), dashboardFiles()];
   const { adminHosts, advertise } = config;
   const admin = await cleanup.open(

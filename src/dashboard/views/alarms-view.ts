@@ -10,8 +10,8 @@ export function AlarmsView({ report }: { report: AlarmReport | undefined }) {
   const title = h("div", { class: "bar" }, h("h1", {}, "Alarms"));
   if (report === undefined)
     return [title, h("p", { class: "quiet" }, "The list of alarms is not available.")];
-  const alarms = report.alarms.toSorted((a, b) => a.severity.localeCompare(b.severity));
-  const items = alarms.map(({ rule: id, startedAtMs, what, ...alarm }) => {
+  const alarms = report.alarms.toSorted(byUrgency);
+  const items = alarms.map(({ rule: id, startedAtMs, what, causedBy: _, ...alarm }) => {
     const finding = {
       ...alarm,
       id,
@@ -33,6 +33,14 @@ export function AlarmsView({ report }: { report: AlarmReport | undefined }) {
   ];
 }
 
+type FiringAlarm = AlarmReport["alarms"][number];
+
+/** Puts causes before effects, and errors before warnings. */
+function byUrgency(a: FiringAlarm, b: FiringAlarm): number {
+  const isEffect = ({ causedBy }: FiringAlarm): number => Number(causedBy !== undefined);
+  return a.severity.localeCompare(b.severity) || isEffect(a) - isEffect(b);
+}
+
 function channelLines({ channels, isSending }: AlarmReport): string[] {
   if (channels.length === 0)
     return [
@@ -47,7 +55,7 @@ function channelLines({ channels, isSending }: AlarmReport): string[] {
 
 /** Shows the firing alarms above every other view, so that no view looks healthy during an alarm. */
 export function AlarmsBanner({ alarms }: { alarms: AlarmReport["alarms"] }) {
-  const [first] = alarms.toSorted((a, b) => a.severity.localeCompare(b.severity));
+  const [first] = alarms.toSorted(byUrgency);
   if (first === undefined) return null;
   return h("section", { class: `banner ${first.severity}` }, [
     h(

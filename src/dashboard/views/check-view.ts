@@ -30,7 +30,7 @@ export function CheckView() {
     ]),
     problem !== undefined && h("p", { class: "quiet" }, problem.message),
     answer === undefined && problem === undefined && h("p", { class: "quiet" }, "Checking…"),
-    answer?.length === 0 && h("p", {}, "No problems found."),
+    answer?.length === 0 && problem === undefined && h("p", {}, "No problems found."),
     answer !== undefined &&
       answer.length > 0 &&
       h(
@@ -44,12 +44,15 @@ export function CheckView() {
 }
 
 export function FindingItem({ finding }: { finding: Finding }) {
-  const { id, severity, subject, what, why, fix } = finding;
+  const { id, severity, subject, what, why, fix, affects = [], causedBy } = finding;
   const [urgency, word] = SEVERITIES[severity] ?? ["notice", severity];
+  const isEffect = causedBy !== undefined && causedBy.subject !== subject;
+  const title = isEffect ? `Affected by ${causedBy.subject}: ${subject}` : `${word}: ${subject}`;
   return h("li", { class: "finding" }, [
-    h("h2", {}, [h(StatusIcon, { urgency }), `${word}: ${subject}`]),
+    h("h2", {}, [h(StatusIcon, { urgency }), title]),
     h("p", {}, what),
+    affects.length > 0 && h("p", {}, `This affects ${affects.join(", ")}.`),
     h("p", { class: "quiet" }, [why, " ", h("code", {}, id)]),
-    h(CopyableText, { text: fix }),
+    !isEffect && h(CopyableText, { text: fix }),
   ]);
 }

@@ -31,7 +31,7 @@ export interface WatchContext {
   readonly ackTimes: AckLatencyHistogram;
   readonly questions: PendingTapQuestions;
   /** Receives agents' traffic reports. Default: reports are dropped. */
-  readonly traffic?: ((traffic: ServiceTraffic) => void) | undefined;
+  readonly traffic?: ((traffic: ServiceTraffic, peer: string) => void) | undefined;
   readonly drops?: ReplicaDropCounter | undefined;
   readonly limits?: SharedLimitSource | undefined;
   readonly closed: (watcher: Watcher, isGoodbye: boolean) => void;
@@ -144,18 +144,19 @@ export class OpenWatchStream implements WatchSession {
   /** Records a traffic report. Only existing services get statistics, because arbitrary names would exhaust memory. */
   #count(report: ServiceTraffic): void {
     const { discovery, traffic } = this.#context;
+    const { peer } = this.#watcher.hello;
     const key = keyOf(report);
     if (report.isServed) {
-      if (discovery.find(key)?.exists) traffic?.(report);
+      if (discovery.find(key)?.exists) traffic?.(report, peer);
       else this.#countDropped(key);
       return;
     }
     const view = this.#watcher.subscriptions.get(key)?.view;
     // Count an outage even if the service is unknown here: a restarted replica forgets services without instances.
     if (view && (view.exists || (report.hadInstances && hasNoInstanceFailure(report))))
-      traffic?.(report);
+      traffic?.(report, peer);
     else if (report.unavailable > 0 && !discovery.find(key)?.exists)
-      traffic?.({ ...report, isUnknown: true });
+      traffic?.({ ...report, isUnknown: true }, peer);
     else this.#countDropped(key);
   }
 

@@ -54,7 +54,7 @@ export interface WatchSessionsOptions {
   /** Default: `HEARTBEAT_INTERVAL_MS`. */
   readonly heartbeatIntervalMs?: number;
   /** Receives agents' traffic reports. Default: reports are dropped. */
-  readonly traffic?: (traffic: ServiceTraffic) => void;
+  readonly traffic?: (traffic: ServiceTraffic, peer: string) => void;
   readonly drops?: ReplicaDropCounter;
   readonly limits?: SharedLimitSource;
   /** Returns this replica's version vector. Default: empty, as for a standalone replica. */

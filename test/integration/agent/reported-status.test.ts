@@ -1,8 +1,8 @@
 import { connect } from "node:net";
 import { expect, test } from "vitest";
-import { findingsPage } from "../../../src/apps/control-plane/admin/findings-page.ts";
 import { renderServerMetrics } from "../../../src/apps/control-plane/admin/metrics.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
+import { idleAlarmsOf } from "../../support/control-plane/control-plane.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/identity/test-identity.ts";
@@ -11,12 +11,8 @@ import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts"
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { readUntilEnd, startTcpService } from "../../support/proxy/tcp-service.ts";
 
-async function findingsOf(plane: Parameters<typeof findingsPage>[0]) {
-  const findings = await findingsPage(plane, () => ({
-    alarms: [],
-    channels: [],
-    isSending: true,
-  }))();
+async function findingsOf(plane: Parameters<typeof idleAlarmsOf>[0]) {
+  const { findings } = await idleAlarmsOf(plane).diagnose();
   return Object.fromEntries(findings.map(({ id, what }) => [id, what]));
 }
 

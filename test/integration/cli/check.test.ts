@@ -10,7 +10,7 @@ import { updateEncoder } from "../../../src/discovery/wire/update.ts";
 import { noRegistryStore } from "../../../src/registry/store/no-registry-store.ts";
 import { HealthRegistry } from "../../../src/shared/grpc/server/health.ts";
 import { systemClock } from "../../../src/shared/timing/system-clock.ts";
-import { quietLog, testResolver } from "../../support/control-plane/control-plane.ts";
+import { idleAlarmsOf, quietLog, testResolver } from "../../support/control-plane/control-plane.ts";
 import { startTestGrpcServer } from "../../support/control-plane/grpc-test-server.ts";
 import { freeAddress, freePort } from "../../support/harness/free-port.ts";
 import { serveLocally } from "../../support/harness/local-server.ts";
@@ -155,7 +155,9 @@ test("weir check reports exhausted machine resources and a clock offset [full]",
   });
   onTestFinished(() => plane.stop());
   const health = new HealthRegistry();
-  const address = await startTestGrpcServer(weirGrpcServices({ ...plane.access, health }));
+  const address = await startTestGrpcServer(
+    weirGrpcServices({ ...plane.access, health, alarms: idleAlarmsOf(plane) }),
+  );
   const run = await runWeirCheck("--server", address);
   expect(run.exit).toBe(1);
   expect(run.of("clock-offset")).toMatch(/1m ahead|59\.\ds ahead/);

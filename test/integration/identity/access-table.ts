@@ -34,6 +34,7 @@ export const GRPC_METHOD_RIGHTS: Record<
   "weir.v1.AdminService/ListAgents": { verb: "inspect", request: {} },
   "weir.v1.AdminService/Evict": { verb: "admin", request: { lease } },
   "weir.v1.AdminService/GetStatus": { verb: "inspect", request: {} },
+  "weir.v1.AdminService/Diagnose": { verb: "inspect", request: {} },
   "weir.v1.AdminService/ListAlarms": { verb: "inspect", request: {} },
   "weir.v1.AdminService/ListMembers": { verb: "inspect", request: {} },
   "weir.v1.AdminService/ListTraffic": { verb: "list", request: {} },

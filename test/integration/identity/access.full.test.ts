@@ -61,6 +61,7 @@ beforeEach(async () => {
   plane.replica.register(aRegisterInput({ id: "a" }));
   services = weirGrpcServices({
     ...plane.access,
+    alarms: NO_ALARMS,
     health: new HealthRegistry(),
     others: [
       resourceService(plane.access.resources),

@@ -12,6 +12,7 @@ const MARKER = "<!-- Generated from the sources: npx vitest run reference.test -
 
 function delayText(ms: number): string {
   if (ms === 0) return "at once";
+  if (ms === Number.POSITIVE_INFINITY) return "only as a cause";
   return ms % 60_000 === 0 ? `${ms / 60_000} min` : `${ms / 1_000} s`;
 }
 

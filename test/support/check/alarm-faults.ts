@@ -1,4 +1,6 @@
 import type { AlarmReport, ReportedAlarm } from "../../../src/api/alarms.ts";
+import { NO_STREAK } from "../../../src/telemetry/core/health/streak.ts";
+import { NO_CALLS } from "../../../src/telemetry/core/health/traffic-breakdown.ts";
 import type { CheckFaultCase, FactsChange } from "./changes.ts";
 
 export function anAlarm(of: Partial<ReportedAlarm> = {}): ReportedAlarm {
@@ -40,6 +42,10 @@ export const ALARM_FAULT_CASES: readonly CheckFaultCase[] = [
     "service-abandoned",
     "service-drops-connections",
     "service-unknown",
+    "machine-failing",
+    "network-path-failing",
+    "instance-failing",
+    "dependency-failing",
     "ca-expires-soon",
     "token-expires-soon",
     "certificate-not-renewed",
@@ -56,6 +62,21 @@ export const ALARM_FAULT_CASES: readonly CheckFaultCase[] = [
     says: /As reported/,
     mends: /weir ca status/,
   })),
+  {
+    id: "some-requests-fail",
+    change: (well) => {
+      const calls = { ...NO_CALLS, errors: { ...NO_STREAK, bad: 1, total: 50, weight: 1 } };
+      const quiet = { isDown: false, hasBrokenRoute: false, isTcp: false, ageMs: 0, incidents: {} };
+      const service = { ...quiet, name: "orders", calls, callers: [], instances: [], changes: [] };
+      const verdict = { service, cause: { subject: "orders" } };
+      return {
+        ...well,
+        causes: { services: new Map([["orders", verdict]]), machines: [], paths: [] },
+      };
+    },
+    says: /recent requests to orders failed/,
+    mends: /weir stat orders/,
+  },
   {
     id: "alarms-not-delivered",
     change: withAlarms({

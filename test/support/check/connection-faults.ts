@@ -44,8 +44,17 @@ export const CONNECTION_FAULT_CASES: readonly CheckFaultCase[] = [
     mends: /^ss -ltnp/,
   },
   {
-    id: "control-plane-not-weir",
+    id: "diagnosis-unavailable",
     change: withFailedCall("UNIMPLEMENTED", "http2", { usesTls: false }),
+    says: /makes no diagnosis/,
+    mends: /upgraded replica/,
+  },
+  {
+    id: "control-plane-not-weir",
+    change: (well) => ({
+      ...withFailedCall("UNIMPLEMENTED", "http2", { usesTls: false })(well),
+      server: undefined,
+    }),
     says: /does not implement weir\.v1/,
     mends: /^ss -ltnp/,
   },

@@ -41,6 +41,7 @@ export function healthyFacts(): CheckFacts {
       isWeir: true,
     },
     agents: [anAgent()],
+    causes: { services: new Map(), machines: [], paths: [] },
     regions: [],
     maintenance: [],
     reported: {

@@ -35,13 +35,13 @@ export const SERVICE_FAULT_CASES: readonly CheckFaultCase[] = [
     id: "service-without-endpoints",
     change: withOrders({ id: "a", state: "unhealthy" }, { id: "b", state: "unhealthy" }),
     says: /2 instances and none is healthy: a, b/,
-    mends: /weir endpoints orders/,
+    mends: /^curl -v http:.*repair the application/,
   },
   {
     id: "instance-unhealthy",
     change: withOrders({ id: "a", state: "unhealthy" }, { id: "b" }),
     says: /unhealthy instances \(1 of 2\): a/,
-    mends: /weir endpoints orders/,
+    mends: /^curl -v http:.*repair the application/,
   },
   {
     id: "service-empty",

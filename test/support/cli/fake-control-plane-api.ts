@@ -8,6 +8,7 @@ import type {
   ServerStatusResponse,
   ServiceSummary,
 } from "../../../src/api/control-plane-api.ts";
+import type { Diagnosis } from "../../../src/api/finding.ts";
 import type { TrafficDetail } from "../../../src/api/traffic.ts";
 import type { Registration } from "../../../src/client/attach-source.ts";
 import {
@@ -76,6 +77,14 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
   services: ServiceSummary[] = [];
   instances: InstanceListing[] = [];
   agents: AgentSummary[] = [];
+  diagnosis: Diagnosis = {
+    findings: [],
+    checked: [],
+    notChecked: [],
+    serviceCount: 0,
+    instanceCount: 0,
+    agentCount: 0,
+  };
   alarms: AlarmReport = { alarms: [], channels: [], isSending: true };
   explanation: ApiResponse<"discovery", "explain"> | undefined;
   cluster: ClusterSummary = STANDALONE_CLUSTER_SUMMARY;
@@ -156,6 +165,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
     evict: async ({ lease }) => this.#answer(`evict ${lease?.instanceId}`, REMOVED),
     getStatus: async () => this.#answer("status", this.state),
     listAgents: async () => this.#answer("listAgents", { agents: this.agents }),
+    diagnose: async ({ namespace }) => this.#answer(`diagnose ${namespace}`, this.diagnosis),
     listAlarms: async () => this.#answer("listAlarms", this.alarms),
     listMembers: async () => this.#answer("listMembers", this.cluster),
     listCallers: async () => ({ services: [], observedMs: 0 }),

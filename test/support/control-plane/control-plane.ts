@@ -1,5 +1,6 @@
 import type { ServerHostState } from "../../../src/api/server-host.ts";
 import { alarmPages } from "../../../src/apps/control-plane/alarms/alarm-views.ts";
+import { AlarmMonitor } from "../../../src/apps/control-plane/alarms/alarms.ts";
 import type { ControlPlaneOptions } from "../../../src/apps/control-plane/assemble.ts";
 import { memoryStore } from "../../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../../src/apps/control-plane/start.ts";
@@ -48,7 +49,28 @@ const encoded = new Map<Uint8Array, WatchUpdate>();
 export const updateIn = (frame: Uint8Array) => encoded.get(frame) as WatchUpdate;
 
 /** Empty alarm pages, for tests that do not involve alarms. */
-export const NO_ALARMS = alarmPages({ alarms: [], problems: [], channels: [], isSending: true });
+export const NO_ALARMS = alarmPages({
+  alarms: [],
+  problems: [],
+  channels: [],
+  isSending: true,
+  diagnose: async () => ({
+    findings: [],
+    checked: [],
+    notChecked: [],
+    serviceCount: 0,
+    instanceCount: 0,
+    agentCount: 0,
+  }),
+});
+
+/** Returns the alarms and the diagnosis of a control plane. The monitor observes no traffic, and sends nothing. */
+export function idleAlarmsOf(plane: ControlPlane): ReturnType<typeof alarmPages> {
+  const settings = { channels: [], rules: {}, resolveAfterMs: 0, groupWaitMs: 0, name: "weir" };
+  return alarmPages(
+    new AlarmMonitor({ ...settings, plane, clock: plane.traffic.clock, log: quietLog }),
+  );
+}
 
 /** Starts a complete replica on a fake clock. Its encoder lets `TestAgent` read the updates back. */
 export function aControlPlane(

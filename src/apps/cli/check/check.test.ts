@@ -1,12 +1,9 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { anAlarm } from "../../../../test/support/check/alarm-faults.ts";
 import { aClusterSummary } from "../../../../test/support/check/cluster.ts";
-import {
-  aNatsStoreState,
-  anAgent,
-  anInstanceListing,
-} from "../../../../test/support/check/facts.ts";
+import { aNatsStoreState } from "../../../../test/support/check/facts.ts";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
+import type { Finding } from "../../../api/finding.ts";
+import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 
 const AGENT = "127.0.0.1:15000";
@@ -17,30 +14,60 @@ let cli: FakeCli;
 beforeEach(() => {
   cli = new FakeCli();
   cli.api.state = { ...cli.api.state, softwareVersion: "1.2.3", wallMs: cli.clock.wallMs() };
-  cli.api.agents = [anAgent({ softwareVersion: "1.2.3" })];
-  cli.api.instances = [anInstanceListing({ id: "a" }), anInstanceListing({ id: "b" })];
-  cli.api.services = [
-    {
-      namespace: "default",
-      name: "orders",
-      protocol: "http1",
-      policy: "",
-      instanceCount: 2,
-      healthyCount: 2,
-      hasConflictingDefaults: false,
-    },
-  ];
+  const checked = FINDING_RULES.map(({ id }) => id);
+  cli.api.diagnosis = {
+    ...cli.api.diagnosis,
+    checked,
+    serviceCount: 1,
+    instanceCount: 2,
+    agentCount: 1,
+  };
   cli.probe.ports.set("127.0.0.1:7401", "http1");
   cli.probe.pages.set("127.0.0.1:7401/version", { status: 200, body: '{"version":"1.2.3"}' });
 });
 
-test("weir check fails for a service with failing requests, unless -n selects another namespace", async () => {
-  cli.api.alarms = { ...cli.api.alarms, alarms: [anAlarm({ subject: "shop/cart" })] };
-  expect([
-    await cli.run("check"),
-    await cli.run("check -n shop"),
-    await cli.run("check -n default"),
-  ]).toEqual([1, 1, 0]);
+function aFinding(id: string, severity: Finding["severity"], more: Partial<Finding> = {}): Finding {
+  return {
+    id,
+    severity,
+    subject: "orders",
+    what: "It fails.",
+    why: "It matters.",
+    fix: "weir stat",
+    ...more,
+  };
+}
+
+function replicaFinds(...findings: Finding[]): void {
+  cli.api.diagnosis = { ...cli.api.diagnosis, findings };
+}
+
+test("weir check keeps the replica's incidents together, and prints each cause with whom it affects", async () => {
+  const causedBy = { id: "service-errors", subject: "orders" };
+  replicaFinds(
+    aFinding("service-errors", "error", { affects: ["web"] }),
+    aFinding("service-slow", "warning", { subject: "web", causedBy }),
+    aFinding("service-empty", "warning"),
+  );
+  expect(await cli.run("check --agent 127.0.0.1:15100")).toBe(1);
+  expect(cli.out).toContain("  also  affects web\nWARNING web: It fails. [service-slow]\n\nERROR");
+  cli.out = "";
+  await cli.run("check --agent 127.0.0.1:15100 -o json");
+  expect(ids()).toEqual(["service-errors", "service-slow", "agent-unreachable", "service-empty"]);
+  expect(json().findings.slice(0, 2)).toMatchObject([
+    { affects: ["web"], causedBy: null },
+    { affects: [], causedBy },
+  ]);
+});
+
+test("weir check fails beside a replica that makes no diagnosis, and counts the mesh as not checked", async () => {
+  cli.probe.ports.set("127.0.0.1:7400", "http2");
+  cli.api.admin.diagnose = async () => {
+    throw new MeshError("UNIMPLEMENTED", "no such method");
+  };
+  expect(await cli.run("check -o json")).toBe(1);
+  expect(ids()).toEqual(["diagnosis-unavailable"]);
+  expect(json().summary.notChecked).toContain("service-errors");
 });
 
 function setAgent(of: { isReady?: boolean; isConnected?: boolean } = {}): void {
@@ -145,7 +172,7 @@ test("a finding is printed as three lines: the problem, why it matters, and the 
 });
 
 test("`weir check -o json` prints the findings and a summary of the checks", async () => {
-  cli.api.state = { ...cli.api.state, isSettled: false };
+  replicaFinds(aFinding("server-unsettled", "warning", { subject: "server one" }));
   expect(await cli.run("check -o json")).toBe(0);
   expect(json()).toMatchObject({
     apiVersion: "weir/v1",
@@ -162,16 +189,18 @@ test("`weir check -o json` prints the findings and a summary of the checks", asy
     "what",
     "why",
     "fix",
+    "affects",
+    "causedBy",
   ]);
   expect(json().summary.checked).toContain("expiry-frozen");
   expect(json().summary.notChecked).toContain("agent-not-ready");
 });
 
 test("weir check fails on a warning only with --fail-on warning, and never fails on a note", async () => {
-  cli.api.agents = [];
+  replicaFinds(aFinding("no-agents", "info"));
   expect(await cli.run("check --fail-on warning -o json")).toBe(0);
   expect(ids()).toEqual(["no-agents"]);
-  cli.api.state = { ...cli.api.state, isSettled: false };
+  replicaFinds(aFinding("server-unsettled", "warning"));
   expect(await cli.run("check")).toBe(0);
   expect(await cli.run("check --fail-on warning")).toBe(1);
 });
@@ -278,15 +307,7 @@ test("weir check reports a clock offset that exceeds the round-trip time", async
   expect(ids()).toEqual(["clock-offset"]);
 });
 
-test("weir check does not fail if a service disappears between two API calls", async () => {
-  cli.api.registry.listInstances = async () => {
-    throw new MeshError("SERVICE_NOT_FOUND", "gone");
-  };
-  expect(await cli.run("check -o json")).toBe(0);
-  expect(json().findings).toEqual([]);
-});
-
 test("weir check -n checks only the services of that namespace", async () => {
   await cli.run("check -n shop");
-  expect(cli.api.calls).toContain("listServices shop");
+  expect(cli.api.calls).toContain("diagnose shop");
 });

@@ -1,12 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Finding } from "../../../api/finding.ts";
 import { probeReplicaFailure } from "../../../client/failover.ts";
-import {
-  type DiagnosisResults,
-  evaluateDiagnosisRules,
-  SEVERITIES,
-  type Severity,
-} from "../../../diagnosis/rule.ts";
+import { type DiagnosisResults, SEVERITIES, type Severity } from "../../../diagnosis/rule.ts";
 import { formatCountOf } from "../../../shared/core/counted.ts";
 import { parseDuration } from "../../../shared/core/duration-text.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
@@ -32,12 +27,12 @@ import type { CheckFacts } from "./facts.ts";
 import { type CheckScope, gatherCheckFacts } from "./gather.ts";
 import { gatherKubernetes } from "./gather-kubernetes.ts";
 import { checkReportJson, checkReportText } from "./report.ts";
-import { ALL_RULES, RULES_WITHOUT_KUBERNETES } from "./rules.ts";
+import { verdictsOf } from "./verdicts.ts";
 
 /** Twice the time that a control plane needs to settle. */
 const DEFAULT_WAIT_MS = 60_000;
 
-/** How often --wait repeats the checks. Each run makes about a dozen calls, a light load for the control plane. */
+/** How often --wait repeats the checks. Each run makes the replica diagnose the whole mesh. */
 const RETRY_MS = 1_000;
 
 const IN_KUBERNETES = { kubernetes: true };
@@ -124,10 +119,7 @@ async function check(context: CliContext, options: CheckOptions): Promise<number
       ...(await gatherCheckFacts(context, probe, await questionOf(context, options))),
       kubernetes,
     };
-    const verdicts = evaluateDiagnosisRules(
-      kubernetes === undefined ? RULES_WITHOUT_KUBERNETES : ALL_RULES,
-      facts,
-    );
+    const verdicts = verdictsOf(facts);
     return { facts, verdicts, failing: verdicts.findings.filter(isFailure(options.failOn)) };
   };
   const deadlineMs = clock.nowMs() + waitMs(options);

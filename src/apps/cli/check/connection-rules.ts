@@ -124,13 +124,25 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     severity: "error",
     title: "The gRPC server at the address is not a compatible Weir control plane",
     why: "Commands, agents and clients of this Weir version cannot use the server.",
-    find: whenCode(
-      "UNIMPLEMENTED",
-      () => true,
-      ({ address }) => ({
+    find: whenFailed(({ address, failure }, { server }) =>
+      violationIf(failure?.code === "UNIMPLEMENTED" && server === undefined, () => ({
+        subject: address,
         what: `${address} serves gRPC, but does not implement weir.v1.AdminService.`,
         fix: `ss -ltnp 'sport = :${portOf(address)}'    # shows the process; then: weir check --server HOST:PORT`,
-      }),
+      })),
+    ),
+  },
+  {
+    id: "diagnosis-unavailable",
+    severity: "error",
+    title: "The replica is too old to diagnose the mesh for this command",
+    why: "Services, agents and the cluster were not checked, so any fault may exist.",
+    find: whenFailed(({ address, failure }, { server }) =>
+      violationIf(failure?.code === "UNIMPLEMENTED" && server !== undefined, () => ({
+        subject: address,
+        what: `The replica runs Weir ${server?.softwareVersion}, which makes no diagnosis.`,
+        fix: "weir check --server HOST:PORT    # check an upgraded replica, or use the weir command of this replica's release",
+      })),
     ),
   },
   {

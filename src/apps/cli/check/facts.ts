@@ -1,3 +1,4 @@
+import type { Diagnosis } from "../../../api/finding.ts";
 import type { CertificateFacts, PortProbeResult } from "../../../diagnosis/check-probe.ts";
 import type { CheckedReplica, MeshFacts } from "../../../diagnosis/facts.ts";
 import type { DiagnosisRule } from "../../../diagnosis/rule.ts";
@@ -9,6 +10,8 @@ export type CheckRule = DiagnosisRule<CheckFacts>;
 
 export interface CheckFacts extends MeshFacts {
   readonly target: ConnectionFacts;
+  /** `undefined` if the replica has not made one. */
+  readonly diagnosis?: Diagnosis | undefined;
   readonly clock: ClockFacts | undefined;
   readonly adminPort: AdminPortFacts | undefined;
   readonly agent: LocalAgentFacts | undefined;

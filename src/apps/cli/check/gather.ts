@@ -1,21 +1,11 @@
-import type { ReportedAlarm } from "../../../api/alarms.ts";
-import type {
-  ControlPlaneApi,
-  ServerStatusResponse,
-  ServiceSummary,
-} from "../../../api/control-plane-api.ts";
+import type { ControlPlaneApi, ServerStatusResponse } from "../../../api/control-plane-api.ts";
 import type { PortInspector, ProbedPage, TlsTrustOptions } from "../../../diagnosis/check-probe.ts";
-import type { ServiceFacts } from "../../../diagnosis/facts.ts";
 import { trustFromWire } from "../../../identity/member/identity-client.ts";
 import { hasErrorCondition } from "../../../shared/core/error-condition.ts";
 import { isWildcard, portOf, withoutPort } from "../../../shared/core/host-port.ts";
-import { NO_METADATA } from "../../../shared/core/instance.ts";
 import { isThisMachine } from "../../../shared/core/loopback.ts";
 import { ignoreMeshError, MeshError } from "../../../shared/core/mesh-error.ts";
-import { DEFAULT_NAMESPACE } from "../../../shared/core/names.ts";
 import type { CliContext } from "../context.ts";
-import { fetchExternalServices, withoutReplaced } from "../external-services.ts";
-import { fetchOperatorPolicies } from "../policy/operator-policies.ts";
 import type {
   AdminPortFacts,
   CheckFacts,
@@ -28,18 +18,20 @@ import { gatherAgent } from "./gather-agent.ts";
 import { gatherCallerSupport } from "./gather-callers.ts";
 import { gatherNats } from "./gather-nats.ts";
 
-/** The maximum number of services whose instances are listed, least healthy first. Listing them takes about 1 s. */
-const MAX_LISTED_SERVICES = 200;
-
-/** The number of concurrent list calls, kept low to limit the load on the control plane. */
-const LISTS_AT_ONCE = 8;
-
 /** The default ports of Weir's programs, except for the control plane's API port. */
 const DEFAULT_PORTS = {
   admin: { port: 7401, use: "the control plane's admin port", flag: "weir server --admin" },
   agentAdmin: { port: 15_000, use: "the agent's admin port", flag: "weir agent --admin" },
   agentListen: { port: 15_001, use: "the agent's proxy port", flag: "weir agent --listen" },
 } as const;
+
+/** The facts that only the replica's own diagnosis reads. */
+const KNOWN_TO_REPLICA = {
+  agents: undefined,
+  services: undefined,
+  alarms: undefined,
+  callers: undefined,
+};
 
 export interface CheckScope {
   readonly target: Pick<
@@ -80,6 +72,7 @@ export async function gatherCheckFacts(
   ]);
   return {
     ...plane,
+    ...KNOWN_TO_REPLICA,
     cliVersion: context.version,
     wallMs: context.clock.wallMs(),
     target,
@@ -94,21 +87,7 @@ export async function gatherCheckFacts(
 interface PlaneFacts
   extends Pick<
     CheckFacts,
-    | "clock"
-    | "server"
-    | "cluster"
-    | "agents"
-    | "services"
-    | "externalServices"
-    | "alarms"
-    | "callers"
-    | "callerSupport"
-    | "reported"
-    | "regions"
-    | "maintenance"
-    | "meshMode"
-    | "clonedReplicaIds"
-    | "sharedHolders"
+    "clock" | "server" | "cluster" | "diagnosis" | "callerSupport" | "meshMode"
   > {
   readonly failure: MeshError | undefined;
 }
@@ -119,32 +98,23 @@ async function gatherControlPlane(context: Context, question: CheckScope): Promi
     clock: undefined,
     server: undefined,
     cluster: undefined,
-    agents: undefined,
-    services: undefined,
-    alarms: undefined,
-    callers: undefined,
   };
+  const { target, namespace } = question;
   let api: ControlPlaneApi | undefined;
   try {
-    api = await question.connect(question.target.address);
+    api = await question.connect(target.address);
     // The first call also opens the connection; the second one measures the round trip.
     facts.server = await api.admin.getStatus({});
     facts.clock = await gatherClock(context, api);
     facts.cluster = await api.admin.listMembers({});
-    facts.agents = (await api.admin.listAgents({})).agents;
-    facts.externalServices = await fetchExternalServices(api, question.namespace);
-    facts.services = withoutReplaced(
-      await gatherServices(api, question.namespace),
-      facts.externalServices,
-    );
-    facts.alarms = await gatherAlarms(api, question.namespace);
-    const scope = { namespace: question.namespace, service: "" };
-    facts.callers = (await api.admin.listCallers(scope)).services;
-    facts.reported = await api.status.getReportedStatus(scope);
-    facts.regions = await gatherRegions(api, question.namespace);
-    facts.maintenance = await gatherMaintenance(api, question.namespace);
-    facts.callerSupport = await gatherCallerSupport(api, question.connect, question.namespace);
-    if (question.target.usesTls) Object.assign(facts, await gatherAuthority(api));
+    facts.diagnosis = await api.admin.diagnose({
+      namespace,
+      clientVersion: context.version,
+      serverAddress: target.address,
+      commandFlags: target.flags,
+    });
+    facts.callerSupport = await gatherCallerSupport(api, question.connect, namespace);
+    if (target.usesTls) facts.meshMode = await gatherMeshMode(api);
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     facts.failure = error;
@@ -154,55 +124,10 @@ async function gatherControlPlane(context: Context, question: CheckScope): Promi
   return facts;
 }
 
-/** @param namespace keep only this namespace's services; `""` keeps all */
-async function gatherRegions(
-  api: ControlPlaneApi,
-  namespace: string,
-): Promise<CheckFacts["regions"]> {
-  // Other rules report why the replica lacks its resources.
-  const listing = await api.regions.listRegions({}).catch(ignoreMeshError("NOT_SYNCED"));
-  const isAsked = ({ service }: { readonly service: string }): boolean =>
-    namespace === "" || service.startsWith(`${namespace}/`);
-  return listing?.regions.map((region) => ({
-    ...region,
-    exported: region.exported.filter(isAsked),
-    failingOver: region.failingOver.filter(isAsked),
-    blockedFailovers: region.blockedFailovers.filter(isAsked),
-  }));
-}
-
-/** Ignores errors, because a caller with rights for one namespace may not call it. */
-async function gatherMaintenance(
-  api: ControlPlaneApi,
-  namespace: string,
-): Promise<CheckFacts["maintenance"]> {
-  const listing = await api.maintenance.listMaintenance({}).catch(ignoreMeshError());
-  return listing?.records.filter(
-    ({ target }) => [namespace, target?.namespace].includes("") || target?.namespace === namespace,
-  );
-}
-
-/** Fetches the mesh's mode, and the ids that are used twice. Ignores errors, as a replica without a CA rejects the call. */
-async function gatherAuthority(api: ControlPlaneApi) {
+/** The advice for a missing instance depends on the mode. Ignores errors, as a replica without a CA rejects the call. */
+async function gatherMeshMode(api: ControlPlaneApi): Promise<CheckFacts["meshMode"]> {
   const authority = await api.identity.getAuthority({}).catch(ignoreMeshError());
-  return {
-    meshMode: authority?.trust && trustFromWire(authority.trust).mode,
-    clonedReplicaIds: authority?.clonedReplicaIds,
-    sharedHolders: authority?.sharedHolders,
-  };
-}
-
-/** @param namespace keep only this namespace's service alarms; `""` keeps all */
-async function gatherAlarms(
-  api: ControlPlaneApi,
-  namespace: string,
-): Promise<CheckFacts["alarms"]> {
-  const report = await api.admin.listAlarms({});
-  const isAsked = ({ rule, subject }: ReportedAlarm): boolean =>
-    namespace === "" ||
-    !rule.startsWith("service-") ||
-    (subject.includes("/") ? subject.startsWith(`${namespace}/`) : namespace === DEFAULT_NAMESPACE);
-  return { ...report, alarms: report.alarms.filter(isAsked) };
+  return authority?.trust && trustFromWire(authority.trust).mode;
 }
 
 async function gatherClock({ clock }: Context, api: ControlPlaneApi): Promise<ClockFacts> {
@@ -211,50 +136,6 @@ async function gatherClock({ clock }: Context, api: ControlPlaneApi): Promise<Cl
   const state = await api.admin.getStatus({});
   const tripMs = clock.nowMs() - startMs;
   return { offsetMs: state.wallMs - (wallMs + tripMs / 2), uncertaintyMs: tripMs / 2 };
-}
-
-async function gatherServices(api: ControlPlaneApi, namespace: string): Promise<ServiceFacts[]> {
-  // Not an error here, because the cluster rules report why the replica is not in sync.
-  const listing = await api.registry
-    .listServices({ namespace })
-    .catch(ignoreMeshError("NOT_SYNCED"));
-  const summaries = listing?.services ?? [];
-  const worst = [...summaries].sort((a, b) => suspicion(b) - suspicion(a));
-  const listed = new Map<ServiceSummary, ServiceFacts["instances"]>();
-  const waiting = worst.slice(0, MAX_LISTED_SERVICES);
-  const worker = async (): Promise<void> => {
-    for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
-      listed.set(next, await instancesOf(api, next));
-    }
-  };
-  await Promise.all(Array.from({ length: LISTS_AT_ONCE }, worker));
-  // Other rules report an unreadable policy store, so its error must not abort the service checks.
-  const decided = await fetchOperatorPolicies(api, namespace).catch(ignoreMeshError());
-  return summaries.map((summary) => ({
-    ...summary,
-    instances: listed.get(summary),
-    operatorPolicy: decided?.of({ namespace: summary.namespace, service: summary.name }),
-  }));
-}
-
-/** Lists a service's instances; `undefined` if the service was removed after it was listed. */
-async function instancesOf(
-  api: ControlPlaneApi,
-  { namespace, name }: ServiceSummary,
-): Promise<ServiceFacts["instances"]> {
-  const request = { namespace, service: name, metadata: NO_METADATA };
-  const listing = api.registry.listInstances(request);
-  return listing.then(({ instances }) => instances, ignoreMeshError("SERVICE_NOT_FOUND"));
-}
-
-/** Returns a score that is higher for services that are more likely to have a fault. */
-function suspicion({
-  instanceCount,
-  healthyCount,
-  hasConflictingDefaults,
-}: ServiceSummary): number {
-  if (instanceCount === 0) return 0;
-  return (1 - healthyCount / instanceCount) * 2 + (hasConflictingDefaults ? 1 : 0);
 }
 
 async function gatherTarget(

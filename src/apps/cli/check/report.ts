@@ -22,7 +22,7 @@ export function checkReportText(
   const counts = countBySeverity(findings);
   return [
     ...lookedAt(facts),
-    ...findings.flatMap((finding) => ["", ...inWords(finding, hasColours)]),
+    ...findings.flatMap((finding) => inWords(finding, hasColours)),
     "",
     findings.length === 0
       ? "No problems found."
@@ -43,15 +43,22 @@ function skipped(ids: readonly string[]): string {
 }
 
 function inWords(
-  { id, severity, subject, what, why, fix }: Finding,
+  { id, severity, subject, what, why, fix, affects = [], causedBy }: Finding,
   hasColours: boolean,
 ): string[] {
   const mark = severity === "info" ? "NOTE" : severity.toUpperCase();
   const head = printable(`${mark.padEnd(8)}${subject}: ${what}`);
-  return [
+  const lines = [
     `${hasColours ? styleForTerminal(COLOURS[severity], head) : head} [${id}]`,
     printable(`  why   ${why}`),
     printable(`  fix   ${fix}`),
+  ];
+  // An effect on another subject needs no advice, because the repair of its cause ends it.
+  if (causedBy !== undefined) return causedBy.subject === subject ? lines : lines.slice(0, 1);
+  return [
+    "",
+    ...lines,
+    ...(affects.length > 0 ? [printable(`  also  affects ${affects.join(", ")}`)] : []),
   ];
 }
 
@@ -60,7 +67,7 @@ function inWords(
  * success.
  */
 function lookedAt(facts: CheckFacts): string[] {
-  const { target, server, cluster, agents, services, agent, clock } = facts;
+  const { target, server, cluster, diagnosis, agent, clock } = facts;
   const plane =
     server === undefined
       ? `${target.address}: no usable response`
@@ -69,13 +76,11 @@ function lookedAt(facts: CheckFacts): string[] {
   if (cluster !== undefined && cluster.members.length > 0) {
     lines.push(`cluster        ${clusterLine(cluster)}`);
   }
-  if (services !== undefined && agents !== undefined) {
-    const instanceCount = services.reduce((sum, one) => sum + one.instanceCount, 0);
-    const unlisted = services.filter(({ instances }) => instances === undefined).length;
-    const note =
-      unlisted === 0 ? "" : ` (only instance counts were checked for ${unlisted} services)`;
+  if (diagnosis !== undefined) {
+    const { serviceCount, instanceCount, agentCount, omittedCount } = diagnosis;
+    const note = omittedCount ? `; ${omittedCount} less urgent findings are not listed` : "";
     lines.push(
-      `mesh           ${formatCountOf(services.length, "service")} with ${formatCountOf(instanceCount, "instance")}${note}, ${formatCountOf(agents.length, "agent")}`,
+      `mesh           ${formatCountOf(serviceCount, "service")} with ${formatCountOf(instanceCount, "instance")}, ${formatCountOf(agentCount, "agent")}${note}`,
     );
   }
   if (clock !== undefined) {
@@ -124,13 +129,15 @@ export function checkReportJson(
     agent: facts.agent?.pages === undefined ? null : facts.agent.address,
     otherAgents: facts.otherAgents ?? [],
     checkedAt: new Date(facts.wallMs).toISOString(),
-    findings: findings.map(({ id, severity, subject, what, why, fix }) => ({
+    findings: findings.map(({ id, severity, subject, what, why, fix, affects, causedBy }) => ({
       id,
       severity,
       subject,
       what,
       why,
       fix,
+      affects: affects ?? [],
+      causedBy: causedBy ?? null,
     })),
     summary: { errors: error, warnings: warning, infos: info, checked, notChecked },
     exitCode,

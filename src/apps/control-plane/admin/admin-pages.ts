@@ -1,5 +1,5 @@
 import type { AdminPages } from "../../../api/admin-pages.ts";
-import type { AlarmReport } from "../../../api/alarms.ts";
+import type { Diagnosis } from "../../../api/finding.ts";
 import type { PolicyService } from "../../../api/policy-service.ts";
 import type { AdminService, RegistryService } from "../../../api/registry-service.ts";
 import { isExternal, summarizeExternal } from "../../../discovery/core/external-view.ts";
@@ -101,11 +101,11 @@ interface PageParts extends MeshFactsSource {
 /** The admin port's read-only routes. Each route checks the caller's rights. */
 export function adminPages(
   plane: PageParts & ServerMetricsSource,
-  alarms: { metrics(): string; page(): AdminPages["alarms"]; report(): AlarmReport },
+  alarms: { metrics(): string; page(): AdminPages["alarms"]; diagnose(): Promise<Diagnosis> },
 ): AdminRoutes {
   const { registry, admin, policies } = plane.access;
   const waiting = new LongPollLimiter(MAX_WAITING);
-  const findings = findingsPage(plane, alarms.report);
+  const findings = findingsPage(() => alarms.diagnose(), plane.traffic.clock);
   return {
     "/status": ({ caller }) => ({
       status: 200,

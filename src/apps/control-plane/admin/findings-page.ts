@@ -1,53 +1,79 @@
-import type { AlarmReport } from "../../../api/alarms.ts";
-import type { Finding } from "../../../api/finding.ts";
+import type { Diagnosis, DiagnosisQuestion, Finding } from "../../../api/finding.ts";
 import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
+import { causesFirst } from "../../../diagnosis/incidents/ordering.ts";
+import { factsOfNamespace } from "../../../diagnosis/namespace-facts.ts";
 import {
   applyRule,
   type DiagnosisRule,
   evaluateDiagnosisRules,
   type RuleViolation,
 } from "../../../diagnosis/rule.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
 import { EventLoopPacer } from "../reads/event-loop-pacer.ts";
-import { collectMeshFacts, type MeshFactsSource } from "./mesh-facts.ts";
+import type { ReplicaFacts } from "./mesh-facts.ts";
 
-/** How long findings are cached, because computing them reads every instance. */
+/** How long the page's findings are cached, because computing them reads every instance. */
 const SHARED_MS = 5_000;
 
 /** The cost of reading one instance, relative to a typical item of `EventLoopPacer.each`. */
 const INSTANCE_COST = 0.1;
 
-export function findingsPage(
-  plane: MeshFactsSource,
-  alarms: () => AlarmReport,
-): () => Promise<readonly Finding[]> {
-  let last: { readonly atMs: number; readonly findings: Promise<readonly Finding[]> } | undefined;
-  const check = async () => {
-    const facts = collectMeshFacts(plane, alarms());
-    const pace = new EventLoopPacer();
-    for (const service of facts.services) {
-      // Evaluates the expensive getters in advance, yielding to the event loop, so that the rules run quickly.
-      await pace.each(
-        [service],
-        () => [service.instances, service.callers],
-        service.instanceCount * INSTANCE_COST,
-      );
-    }
-    // Many rules examine every instance, so with many instances the check yields to the event loop between rules.
-    const instanceCount = facts.services.reduce((sum, service) => sum + service.instanceCount, 0);
-    const results = new Map<DiagnosisRule, readonly RuleViolation[] | undefined>();
+/** Applies every rule to a replica's facts, and orders the findings by incident. */
+export async function diagnoseMesh(
+  all: ReplicaFacts,
+  question?: DiagnosisQuestion,
+): Promise<Diagnosis> {
+  const pace = new EventLoopPacer();
+  for (const service of all.services) {
+    // Evaluates the expensive getters in advance, yielding to the event loop, so that the rules run quickly.
     await pace.each(
-      FINDING_RULES,
-      (rule) => results.set(rule, applyRule(rule, facts)),
-      instanceCount * INSTANCE_COST,
+      [service],
+      () => [service.instances, service.callers],
+      service.instanceCount * INSTANCE_COST,
     );
-    return evaluateDiagnosisRules<MeshFacts>(FINDING_RULES, facts, (rule) => results.get(rule))
-      .findings;
+  }
+  const facts = question === undefined ? all : asAsked(all, question);
+  const { services = [], agents = [] } = facts;
+  // Many rules examine every instance, so with many instances the check yields to the event loop between rules.
+  const instanceCount = services.reduce((sum, service) => sum + service.instanceCount, 0);
+  const results = new Map<DiagnosisRule, readonly RuleViolation[] | undefined>();
+  await pace.each(
+    FINDING_RULES,
+    (rule) => results.set(rule, applyRule(rule, facts)),
+    instanceCount * INSTANCE_COST,
+  );
+  const { findings, ...rules } = evaluateDiagnosisRules<MeshFacts>(FINDING_RULES, facts, (rule) =>
+    results.get(rule),
+  );
+  return {
+    ...rules,
+    findings: causesFirst(findings, facts),
+    serviceCount: services.length,
+    instanceCount,
+    agentCount: agents.length,
   };
-  return () => {
-    const nowMs = plane.traffic.clock.nowMs();
+}
+
+function asAsked(facts: MeshFacts, question: DiagnosisQuestion): MeshFacts {
+  const { namespace, clientVersion, serverAddress, commandFlags: flags } = question;
+  return {
+    ...(namespace === "" ? facts : factsOfNamespace(facts, namespace)),
+    cliVersion: clientVersion || facts.cliVersion,
+    target:
+      serverAddress === "" ? facts.target : { ...facts.target, address: serverAddress, flags },
+  };
+}
+
+export function findingsPage(
+  diagnose: () => Promise<Diagnosis>,
+  clock: Clock,
+): () => Promise<readonly Finding[]> {
+  let last: { readonly atMs: number; readonly diagnosis: Promise<Diagnosis> } | undefined;
+  return async () => {
+    const nowMs = clock.nowMs();
     if (last === undefined || nowMs - last.atMs > SHARED_MS)
-      last = { atMs: nowMs, findings: check() };
-    return last.findings;
+      last = { atMs: nowMs, diagnosis: diagnose() };
+    return (await last.diagnosis).findings;
   };
 }

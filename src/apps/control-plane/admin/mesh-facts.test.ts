@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import {
   aControlPlane,
   aRegisterInput,
+  idleAlarmsOf,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
@@ -31,7 +32,7 @@ test("alarm rules do not read the instances of a healthy service", () => {
 
 test("the findings page caches its result for five seconds", async () => {
   const { clock, plane } = aPlane();
-  const page = findingsPage(plane, () => ({ alarms: [], channels: [], isSending: true }));
+  const page = findingsPage(idleAlarmsOf(plane).diagnose, clock);
   const ids = async () => (await page()).map(({ id }) => id);
   expect(await ids()).toContain("single-instance");
   plane.replica.register(aRegisterInput({ id: "second", leaseMs: 300_000 }));
@@ -43,7 +44,7 @@ test("the findings page caches its result for five seconds", async () => {
 test("with many instances, the findings page yields to the event loop between rules", async () => {
   const { plane } = aPlane();
   for (let i = 0; i < 5_000; i++) plane.replica.register(aRegisterInput({ id: `i-${i}` }));
-  const check = findingsPage(plane, () => ({ alarms: [], channels: [], isSending: true }))();
+  const check = idleAlarmsOf(plane).diagnose();
   let turns = 0;
   while ((await Promise.race([check, setImmediate()])) === undefined) turns++;
   expect(turns).toBeGreaterThanOrEqual(FINDING_RULES.length - 1);

@@ -41,12 +41,16 @@ export interface MeshFactsSource extends StatusSource, RegionOverviewSource, Cal
 
 type OwnServiceFacts = ServiceFacts & { readonly callers: ServiceCallers };
 
+export type ReplicaFacts = Omit<MeshFacts, "services"> & {
+  readonly services: readonly OwnServiceFacts[];
+};
+
 /** Collects the input of the finding and alarm rules. Expensive facts are getters, computed only when read. */
 export function collectMeshFacts(
   plane: MeshFactsSource,
   alarms: AlarmReport | undefined,
   measure?: (service: RegisteredService) => ServiceMeasurements,
-): Omit<MeshFacts, "services"> & { readonly services: readonly OwnServiceFacts[] } {
+): ReplicaFacts {
   const { admin, replica, discovery } = plane;
   const server = Object.assign(admin.resources(), admin.status());
   const listened = server.listeners.find(({ name }) => name === "grpc")?.address ?? DEFAULT_ADDRESS;

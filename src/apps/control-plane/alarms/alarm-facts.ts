@@ -4,6 +4,7 @@ import type {
   RolloutFacts,
   ServiceMeasurements,
 } from "../../../diagnosis/facts.ts";
+import { findCauses } from "../../../diagnosis/incidents/causes.ts";
 import { cliServiceName } from "../../../diagnosis/service-name.ts";
 import { trafficThresholds } from "../../../diagnosis/traffic-rules.ts";
 import { calledEndpointsOf, isOnlyExternal } from "../../../discovery/core/external-view.ts";
@@ -12,18 +13,21 @@ import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
 import type { RegisteredService } from "../../../registry/core/record.ts";
 import type { ServiceRules } from "../../../routing/core/service-rules.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
+import type { PathEvidence } from "../../../telemetry/core/health/machine-paths.ts";
 import { MeshHealth } from "../../../telemetry/core/health/mesh-health.ts";
+import type { TrafficIncidents } from "../../../telemetry/core/health/service-health.ts";
 import { OTHER_SERVICES_LABEL } from "../../../telemetry/core/unknown-services.ts";
-import { collectMeshFacts, type MeshFactsSource } from "../admin/mesh-facts.ts";
+import { collectMeshFacts, type MeshFactsSource, type ReplicaFacts } from "../admin/mesh-facts.ts";
 import type { Regions } from "../regions/regions.ts";
 import { buildRolloutStatus } from "../rollouts/rollout-status.ts";
 import type { Rollouts } from "../rollouts/rollouts.ts";
 import { guardBypassWarnings } from "../routes/core/bypassed-guards.ts";
 import { failingBackendWarnings, unknownBackendWarnings } from "../routes/core/review.ts";
 import type { AgentConnectionState, MissingAgent } from "./core/missing-agents.ts";
+import { EvidenceReader } from "./mesh-evidence.ts";
 
-/** The maximum time for which a drain mutes a service's alarms, in case an operator forgets the drain. */
-const DRAIN_MUTES_MS = 3_600_000;
+/** The maximum time for which a planned outage raises no alarm, in case an operator forgets it. */
+const PLANNED_OUTAGE_MS = 3_600_000;
 
 export interface AlarmFactsSource extends MeshFactsSource {
   readonly watches: WatchSessions;
@@ -39,7 +43,7 @@ export interface AlarmFactsSource extends MeshFactsSource {
 export class AlarmFactsCollector {
   readonly #plane: AlarmFactsSource;
   readonly #health: MeshHealth;
-  readonly #drainingSinceMs = new Map<ServiceKey, number>();
+  readonly #plannedSinceMs = new Map<ServiceKey, number>();
 
   constructor(plane: AlarmFactsSource, health: MeshHealth = new MeshHealth(trafficThresholds())) {
     this.#health = health;
@@ -58,21 +62,34 @@ export class AlarmFactsCollector {
     ];
   }
 
-  /** @param frozenElsewhere the scopes in which another replica has suspended lease expiry */
-  facts(missing: readonly MissingAgent[], frozenElsewhere: readonly string[]): MeshFacts {
+  /**
+   * @param frozenElsewhere the scopes in which another replica has suspended lease expiry
+   * @param pathsElsewhere what the agents of other replicas have seen of suspect instances
+   */
+  facts(
+    missing: readonly MissingAgent[],
+    frozenElsewhere: readonly string[],
+    pathsElsewhere: readonly PathEvidence[] = [],
+  ): ReplicaFacts {
     const { admin } = this.#plane;
     const { nowMs, frozen } = admin.status();
     const scopes = new Set([...frozen.map(({ scope }) => scope), ...frozenElsewhere]);
-    return Object.assign(collectMeshFacts(this.#plane, undefined, this.#measurer(scopes, nowMs)), {
-      ca: admin.ca?.facts(),
-      rollouts: this.#rollouts(),
-      gatewayCertificates: this.#plane.features.open.gateways.reports.certificates(),
-      failingRoutes: this.#failingRoutes(),
-      bypassedRoutes: this.#routeProblems(guardBypassWarnings),
-      routedOnly: this.#routedOnly(nowMs),
-      unknownServices: this.#unknownServices(nowMs),
-      lostAgents: missing.map(({ id, peer, sinceMs }) => ({ id, peer, lagMs: nowMs - sinceMs })),
-    });
+    const facts = Object.assign(
+      collectMeshFacts(this.#plane, undefined, this.#measurer(scopes, nowMs)),
+      {
+        ca: admin.ca?.facts(),
+        rollouts: this.#rollouts(),
+        gatewayCertificates: this.#plane.features.open.gateways.reports.certificates(),
+        failingRoutes: this.#failingRoutes(),
+        bypassedRoutes: this.#routeProblems(guardBypassWarnings),
+        routedOnly: this.#routedOnly(nowMs),
+        unknownServices: this.#unknownServices(nowMs),
+        lostAgents: missing.map(({ id, peer, sinceMs }) => ({ id, peer, lagMs: nowMs - sinceMs })),
+      },
+    );
+    const paths = [...this.#health.paths.read(nowMs), ...pathsElsewhere];
+    const evidence = new EvidenceReader(this.#plane, this.#health, facts, nowMs).read(paths);
+    return Object.assign(facts, { causes: findCauses(evidence) });
   }
 
   #routedOnly(nowMs: number): NonNullable<MeshFacts["routedOnly"]> {
@@ -83,7 +100,7 @@ export class AlarmFactsCollector {
       const { namespace, service: name } = splitServiceKey(key);
       return {
         name: cliServiceName({ namespace, name }),
-        incidents: health.incidents(nowMs),
+        incidents: withoutRefusedOperation(health.incidents(nowMs)),
         isExternal: isOnlyExternal(view),
       };
     });
@@ -136,8 +153,8 @@ export class AlarmFactsCollector {
   /** @param frozen the services whose lease expiry is suspended; `fleet` means all services */
   #measurer(frozen: ReadonlySet<string>, nowMs: number) {
     const { replica, discovery } = this.#plane;
-    for (const key of this.#drainingSinceMs.keys())
-      if (!replica.registry.services.has(key)) this.#drainingSinceMs.delete(key);
+    for (const key of this.#plannedSinceMs.keys())
+      if (!replica.registry.services.has(key)) this.#plannedSinceMs.delete(key);
     return ({ key, states, records }: RegisteredService): ServiceMeasurements => {
       const isFrozen = frozen.has("fleet") || frozen.has(key);
       const health = this.#health.services.get(key);
@@ -146,22 +163,28 @@ export class AlarmFactsCollector {
       const usableCount =
         states.healthy + Math.max(0, states.draining - resting) + (isFrozen ? states.suspect : 0);
       // An operator who takes every instance out intends the outage. An outage is not intended if the others have failed.
-      const isUnplannedOutage = usableCount === 0 && resting < records.size;
+      const isPlannedOutage = resting > 0 && resting === records.size;
       return {
         usableCount,
-        isMuted: this.#isMuted(key, states.draining > 0, nowMs) && !isUnplannedOutage,
+        isPlannedOutage: this.#isExcused(key, isPlannedOutage, nowMs),
         hasFailingCallers: health?.hasFailingCallers(nowMs) ?? false,
         incidents: health?.incidents(nowMs) ?? {},
       };
     };
   }
 
-  #isMuted(key: ServiceKey, isDraining: boolean, nowMs: number): boolean {
-    if (!isDraining) {
-      this.#drainingSinceMs.delete(key);
+  #isExcused(key: ServiceKey, isPlanned: boolean, nowMs: number): boolean {
+    if (!isPlanned) {
+      this.#plannedSinceMs.delete(key);
       return false;
     }
-    const sinceMs = this.#drainingSinceMs.getOrInsert(key, nowMs);
-    return nowMs - sinceMs < DRAIN_MUTES_MS;
+    const sinceMs = this.#plannedSinceMs.getOrInsert(key, nowMs);
+    return nowMs - sinceMs < PLANNED_OUTAGE_MS;
   }
+}
+
+/** A gateway refuses every call of a guarded path from strangers, which is the purpose of the guard. */
+function withoutRefusedOperation(incidents: TrafficIncidents): TrafficIncidents {
+  const { refused, ...others } = incidents;
+  return refused?.isOfOperation ? others : incidents;
 }

@@ -1,5 +1,7 @@
 import { ALL_DIAGNOSIS_RULES } from "../../../diagnosis/catalogue.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
+import { groupIncidents } from "../../../diagnosis/incidents/grouping.ts";
+import { type AlarmProblem, alarmKey } from "./core/alarm.ts";
 
 /** The catalogue rules that define an alarm. A rule also adds its findings to the alarm that its `raises` names. */
 export const ALARM_RULES = ALL_DIAGNOSIS_RULES.flatMap(({ id, severity, title, why, alarm }) => {
@@ -27,3 +29,20 @@ export const ALARM_RULES = ALL_DIAGNOSIS_RULES.flatMap(({ id, severity, title, w
     find,
   };
 });
+
+/** Links the problems of each incident to their cause, which comes first. */
+export function withCauses(problems: readonly AlarmProblem[], facts: MeshFacts): AlarmProblem[] {
+  const unplanned = problems.filter(({ isMuted }) => !isMuted);
+  const named = unplanned.map((problem) => ({
+    id: problem.rule,
+    subject: problem.subject,
+    problem,
+  }));
+  const linked = groupIncidents(named, facts).flatMap(
+    ({ members: [{ problem: cause }, ...effects], affects }) => [
+      affects.length === 0 ? cause : { ...cause, affects },
+      ...effects.map(({ problem }) => ({ ...problem, causedBy: alarmKey(cause) })),
+    ],
+  );
+  return [...linked, ...problems.filter(({ isMuted }) => isMuted)];
+}

@@ -1,13 +1,21 @@
 import type { AdminPages } from "../../../api/admin-pages.ts";
 import type { AlarmReport } from "../../../api/alarms.ts";
+import type { Diagnosis, DiagnosisQuestion } from "../../../api/finding.ts";
 import { PROBLEM_ENDED } from "../../../diagnosis/rule.ts";
 import { MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import { DEFAULT_NAMESPACE, isName } from "../../../shared/core/names.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
-import type { AlarmMonitor } from "./alarms.ts";
-import { alarmKey } from "./core/alarm.ts";
+import type { ChannelNotifier } from "./channel-notifier.ts";
+import { type Alarm, alarmKey } from "./core/alarm.ts";
+import type { TrackedProblem } from "./core/alarm-tracker.ts";
 
-export type AlarmsReadModel = Pick<AlarmMonitor, "alarms" | "problems" | "channels" | "isSending">;
+export interface AlarmsReadModel {
+  readonly alarms: readonly Alarm[];
+  readonly problems: readonly TrackedProblem[];
+  readonly channels: readonly ChannelNotifier[];
+  readonly isSending: boolean;
+  diagnose(question?: DiagnosisQuestion): Promise<Diagnosis>;
+}
 
 function alarmMetrics({ alarms, problems, channels }: AlarmsReadModel): string {
   const text = new MetricsBuilder();
@@ -60,8 +68,21 @@ function alarmsPage({
 }: AlarmsReadModel): AdminPages["alarms"] {
   const latest = new Map(problems.map((problem) => [alarmKey(problem), problem]));
   const shown = alarms.map((alarm) => {
-    const { what = alarm.what, isPresent = true, evidence } = latest.get(alarmKey(alarm)) ?? {};
-    return { ...alarm, what: isPresent ? what : PROBLEM_ENDED, isPresent, evidence };
+    const {
+      what = alarm.what,
+      isPresent = true,
+      evidence,
+      causedBy,
+      affects,
+    } = latest.get(alarmKey(alarm)) ?? {};
+    return {
+      ...alarm,
+      what: isPresent ? what : PROBLEM_ENDED,
+      isPresent,
+      evidence,
+      causedBy,
+      affects,
+    };
   });
   const pending = problems.flatMap(({ isFiring, ...problem }) =>
     !isFiring && problem.isPresent ? problem : [],
@@ -72,11 +93,17 @@ function alarmsPage({
 /** Keeps the response within gRPC's message size limit. */
 const MAX_REPORTED = 10_000;
 
-export function buildAlarmReport({ problems, channels, isSending }: AlarmsReadModel): AlarmReport {
+export function buildAlarmReport({
+  problems,
+  channels,
+  isSending,
+}: Omit<AlarmsReadModel, "alarms" | "diagnose">): AlarmReport {
   const errorsFirst = problems.toSorted((a, b) => a.severity.localeCompare(b.severity));
   return {
     isSending,
-    alarms: errorsFirst.slice(0, MAX_REPORTED).map(({ evidence: _, ...alarm }) => alarm),
+    alarms: errorsFirst
+      .slice(0, MAX_REPORTED)
+      .map(({ evidence: _, causedBy: __, affects: ___, ...alarm }) => alarm),
     channels: channelStates(channels),
   };
 }
@@ -98,6 +125,7 @@ export function alarmPages(alarms: AlarmsReadModel) {
   return {
     metrics: () => alarmMetrics(alarms),
     page: () => alarmsPage(alarms),
+    diagnose: (question?: DiagnosisQuestion) => alarms.diagnose(question),
     report: () => buildAlarmReport(alarms),
   };
 }

@@ -1,3 +1,4 @@
+import type { Diagnosis, DiagnosisQuestion } from "../../../api/finding.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Bus } from "../../../shared/nats/bus.ts";
@@ -5,14 +6,18 @@ import type { ClusterSubjects } from "../../../shared/nats/core/subjects.ts";
 import type { LeaderElection } from "../../../shared/nats/leadership.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { repeatEvery } from "../../../shared/timing/repeat.ts";
+import type { PathEvidence } from "../../../telemetry/core/health/machine-paths.ts";
+import { diagnoseMesh } from "../admin/findings-page.ts";
+import type { ReplicaFacts } from "../admin/mesh-facts.ts";
 import type { PersistedDocument } from "../saved-body.ts";
 import { BroadcastTopic, jsonBytes } from "../topic.ts";
 import type { AlarmChannel } from "./alarm-channel.ts";
 import { AlarmFactsCollector, type AlarmFactsSource } from "./alarm-facts.ts";
-import { ALARM_RULES } from "./alarm-rules.ts";
+import { ALARM_RULES, withCauses } from "./alarm-rules.ts";
+import { buildAlarmReport } from "./alarm-views.ts";
 import { ChannelNotifier } from "./channel-notifier.ts";
 import { type Alarm, type AlarmProblem, alarmKey } from "./core/alarm.ts";
-import { AlarmTracker, type RuleSettings } from "./core/alarm-tracker.ts";
+import { type AlarmRuleResults, AlarmTracker, type RuleSettings } from "./core/alarm-tracker.ts";
 import { MissingAgentTracker } from "./core/missing-agents.ts";
 import { AlarmSenderElection } from "./sending-replica.ts";
 import {
@@ -82,7 +87,11 @@ export class AlarmMonitor {
   readonly #sender: AlarmSenderElection;
   readonly #heard = new Map<
     string,
-    { readonly atMs: number; readonly problems: readonly AlarmProblem[] }
+    {
+      readonly atMs: number;
+      readonly problems: readonly AlarmProblem[];
+      readonly paths: readonly PathEvidence[];
+    }
   >();
   readonly #stopping = new AbortController();
   channels: readonly ChannelNotifier[] = [];
@@ -139,10 +148,22 @@ export class AlarmMonitor {
   }
 
   get problems(): AlarmTracker<MeshFacts>["problems"] {
-    // Before the first poll, evaluates the rules on demand so that an early `weir check` misses no problem.
+    // Before the first poll, evaluates the rules on demand so that an early reader misses no problem.
     return this.#hasPolled
       ? this.#tracker.problems
-      : this.#tracker.preview(this.#collector.facts([], []));
+      : this.#tracker.preview(this.#evaluate().results);
+  }
+
+  /** Diagnoses the mesh as it is now, with the same facts, thresholds and causes as the alarms. */
+  diagnose(question?: DiagnosisQuestion): Promise<Diagnosis> {
+    const { facts, results } = this.#evaluate();
+    const { channels, isSending } = this;
+    const alarms = buildAlarmReport({
+      problems: this.#tracker.preview(results),
+      channels,
+      isSending,
+    });
+    return diagnoseMesh(Object.assign(facts, { alarms }), question);
   }
 
   /** @returns a function that stops polling and aborts the deliveries in progress */
@@ -181,15 +202,9 @@ export class AlarmMonitor {
     for (const [replica, { atMs }] of this.#heard) {
       if (nowMs - atMs > HEARD_FOR_MS) this.#heard.delete(replica);
     }
-    const heard = [...this.#heard.values()].flatMap((one) => one.problems);
-    const frozen = heard.filter(({ rule }) => rule === "expiry-frozen");
-    const facts = this.#collector.facts(
-      this.#missing.list(),
-      frozen.map(({ subject }) => subject),
-    );
-    const { problems, unjudged } = this.#tracker.judge(facts);
-    this.#ownProblems = problems.filter(({ rule }) => OWN_RULES.has(rule));
-    this.#tracker.observe({ problems: [...problems, ...heard], unjudged }, nowMs, wallMs);
+    const { results, own } = this.#evaluate();
+    this.#ownProblems = own;
+    this.#tracker.observe(results, nowMs, wallMs);
     this.#hasPolled = true;
     const wasSending = this.isSending;
     this.isSending = this.#sender.shouldSend(plane.admin.cluster());
@@ -200,6 +215,25 @@ export class AlarmMonitor {
     if (!this.isSending) return;
     const { alarms, found } = this.#tracker;
     for (const channel of this.channels) channel.update(alarms, found);
+  }
+
+  /** @returns in `results` the problems of the whole mesh, and in `own` those that only this replica can see */
+  #evaluate(): { facts: ReplicaFacts; results: AlarmRuleResults; own: AlarmProblem[] } {
+    const peers = [...this.#heard.values()];
+    const heard = peers.flatMap((one) => one.problems);
+    const frozen = heard.filter(({ rule }) => rule === "expiry-frozen");
+    const facts = this.#collector.facts(
+      this.#missing.list(),
+      frozen.map(({ subject }) => subject),
+      peers.flatMap(({ paths }) => paths),
+    );
+    const { problems, unjudged } = this.#tracker.judge(facts);
+    const own = problems.filter(({ rule }) => OWN_RULES.has(rule));
+    return {
+      facts,
+      own,
+      results: { problems: withCauses([...problems, ...heard], facts), unjudged },
+    };
   }
 
   #pollIncidents(): void {
@@ -243,10 +277,11 @@ export class AlarmMonitor {
     incidents,
     unknownNames,
     emptyServices,
+    paths = [],
     ...agents
   }: SharedAlarmState): void {
     const nowMs = this.#options.clock.nowMs();
-    this.#heard.set(replica, { atMs: nowMs, problems });
+    this.#heard.set(replica, { atMs: nowMs, problems, paths });
     this.#traffic.adopt(incidents ?? []);
     this.#traffic.adoptUnknownNames(unknownNames);
     this.#traffic.adoptEmptyServices(emptyServices);
@@ -279,7 +314,8 @@ export class AlarmMonitor {
         one.service,
         one.symptom,
         Math.floor(
-          one.lastFailureAtMs / (one.symptom === "broken" ? RECURRING_SAVE_MS : INCIDENT_SAVE_MS),
+          one.lastFailureAtMs /
+            (one.usualPauseMs === undefined ? INCIDENT_SAVE_MS : RECURRING_SAVE_MS),
         ),
       ]),
     ]);
@@ -306,6 +342,7 @@ export class AlarmMonitor {
       incidents: this.#incidents,
       emptyServices: this.#traffic.emptyServices(),
       unknownNames: this.#traffic.unknownNames(),
+      paths: this.#traffic.health.paths.read(clock.nowMs()),
       ...this.#missing.report(clock.nowMs()),
       ...(isTelling && { told: this.#told }),
     });

@@ -1,7 +1,9 @@
 import { z } from "zod";
+import type { PathEvidence } from "../../../telemetry/core/health/machine-paths.ts";
 import { fromJsonBytes } from "../topic.ts";
 import { type Alarm, type AlarmProblem, alarmKey } from "./core/alarm.ts";
 import type { MissingAgentsReport } from "./core/missing-agents.ts";
+import { sharedPathSchema } from "./shared-paths.ts";
 import {
   type SharedIncident,
   type SharedUnknownName,
@@ -35,6 +37,7 @@ export const alarmsSchema = z.object({
   unknownNames: z.array(sharedUnknownNameSchema).optional(),
   emptyServices: z.array(sharedUnknownNameSchema).optional(),
   firing: z.array(alarm).optional(),
+  paths: z.array(sharedPathSchema).optional(),
   alarms: z.array(alarm),
   told: z.record(z.string(), z.array(z.string())).optional(),
 });
@@ -46,6 +49,7 @@ export interface SharedAlarmState extends MissingAgentsReport {
   readonly incidents?: readonly SharedIncident[] | undefined;
   readonly unknownNames?: readonly SharedUnknownName[] | undefined;
   readonly emptyServices?: readonly SharedUnknownName[] | undefined;
+  readonly paths?: readonly PathEvidence[] | undefined;
   /** The active alarms about services, whether or not a channel has sent them. Only the state file has this field. */
   readonly firing?: readonly Alarm[] | undefined;
   /** The alarms that each channel has sent. Only the sending replica sets this field. */
@@ -60,6 +64,7 @@ export function toAlarmsMessage({
   unknownNames = [],
   emptyServices = [],
   firing = [],
+  paths = [],
   ...shared
 }: SharedAlarmState): AlarmsMessage {
   const alarms = new Map([...(told?.values() ?? [])].flat().map((one) => [alarmKey(one), one]));
@@ -74,6 +79,7 @@ export function toAlarmsMessage({
     ...(unknownNames.length > 0 && { unknownNames: [...unknownNames] }),
     ...(emptyServices.length > 0 && { emptyServices: emptyServices.slice(0, MAX_ITEMS) }),
     ...(firing.length > 0 && { firing: firing.slice(0, MAX_ITEMS) }),
+    ...(paths.length > 0 && { paths: [...paths] }),
     alarms: [...alarms.values()].slice(0, MAX_ITEMS),
     ...(keys && { told: Object.fromEntries(keys) }),
   };

@@ -1,11 +1,16 @@
 import { z } from "zod";
+import { machineOfPeer } from "../../../diagnosis/incidents/grouping.ts";
 import { trafficThresholds } from "../../../diagnosis/traffic-rules.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { MeshHealth } from "../../../telemetry/core/health/mesh-health.ts";
 import { TRAFFIC_SYMPTOMS } from "../../../telemetry/core/health/service-health.ts";
+import type { OutboundTraffic } from "../../../telemetry/core/traffic-report.ts";
 import type { AlarmFactsSource } from "./alarm-facts.ts";
 import type { RuleSettings } from "./core/alarm-tracker.ts";
+
+/** Ends the shared symptom of one operation's incident, so that no replica takes it for one of the whole service. */
+const OF_OPERATION = "-operation";
 
 /** An incident as replicas share and save it. */
 export const sharedIncidentSchema = z
@@ -61,10 +66,21 @@ export class TrafficIncidentMonitor {
 
   /** @returns a function that stops observing the traffic */
   start(): () => void {
-    const { observers } = this.#plane.traffic.store;
+    const {
+      store: { observers },
+      agentObservers,
+    } = this.#plane.traffic;
+    const { paths } = this.health;
+    const recordPath = (traffic: OutboundTraffic, peer: string): void => {
+      if (paths.isWatching) paths.record(traffic, machineOfPeer(peer), this.#clock.nowMs());
+    };
+    agentObservers.add(recordPath);
     const record = this.health.record.bind(this.health);
     observers.add(record);
-    return () => observers.delete(record);
+    return () => {
+      observers.delete(record);
+      agentObservers.delete(recordPath);
+    };
   }
 
   /** Forgets removed services, and returns the incidents of the others. */
@@ -74,11 +90,14 @@ export class TrafficIncidentMonitor {
     const mayExist = (key: ServiceKey): boolean =>
       replica.registry.services.has(key) || discovery.find(key)?.exists || !discovery.isSettled;
     this.health.forgetMissing(mayExist, nowMs);
-    return this.health.incidents(mayExist, nowMs).map(({ sinceLastFailureMs, ...incident }) => ({
-      ...incident,
-      ...(incident.symptom === "slow" && { aboveMs: this.health.thresholds.slow }),
-      lastFailureAtMs: Math.round(wallMs - sinceLastFailureMs),
-    }));
+    return this.health
+      .incidents(mayExist, nowMs)
+      .map(({ sinceLastFailureMs, isOfOperation, ...incident }) => ({
+        ...incident,
+        ...(isOfOperation && { symptom: incident.symptom + OF_OPERATION }),
+        ...(incident.symptom === "slow" && { aboveMs: this.health.thresholds.slow }),
+        lastFailureAtMs: Math.round(wallMs - sinceLastFailureMs),
+      }));
   }
 
   unknownNames(): SharedUnknownName[] {
@@ -125,10 +144,15 @@ export class TrafficIncidentMonitor {
     const incidents = shared.flatMap(({ lastFailureAtMs, aboveMs, ...incident }) => {
       // Requests that exceeded a lower latency threshold may be within this replica's threshold.
       if (aboveMs !== undefined && aboveMs < this.health.thresholds.slow) return [];
-      const symptom = TRAFFIC_SYMPTOMS.find((one) => one === incident.symptom);
+      const isOfOperation = incident.symptom.endsWith(OF_OPERATION);
+      const symptom = TRAFFIC_SYMPTOMS.find(
+        (one) => one === incident.symptom.replace(OF_OPERATION, ""),
+      );
       const sinceLastFailureMs = Math.max(0, this.#clock.wallMs() - lastFailureAtMs);
       const service = incident.service as ServiceKey;
-      return symptom === undefined ? [] : { ...incident, service, symptom, sinceLastFailureMs };
+      return symptom === undefined
+        ? []
+        : { ...incident, service, symptom, sinceLastFailureMs, isOfOperation };
     });
     this.health.adopt(incidents, this.#clock.nowMs());
   }

@@ -47,6 +47,8 @@ export class MeshTraffic {
   readonly store: TrafficStore;
   readonly clock: Clock;
   readonly startedAtMs: number;
+  /** Each observer receives the current calls of this replica's agents, before the reports are summed. */
+  readonly agentObservers = new Set<(traffic: OutboundTraffic, peer: string) => void>();
   readonly #replicaId: string;
   readonly #registry: Services;
   readonly #isExternal: (key: ServiceKey) => boolean;
@@ -97,9 +99,12 @@ export class MeshTraffic {
     };
   }
 
-  reported(given: ServiceTraffic): void {
+  /** @param peer the address of the reporting agent's connection */
+  reported(given: ServiceTraffic, peer?: string): void {
     const nowMs = this.clock.nowMs();
     const traffic = given.late ? given : delayedBy(given, this.#pauseDelayMs(nowMs));
+    if (peer !== undefined && !traffic.isServed && !traffic.late)
+      for (const observe of this.agentObservers) observe(traffic, peer);
     this.#own.add(
       isToUnknownService(traffic) ? this.store.unknown.bounded(traffic, nowMs) : traffic,
     );

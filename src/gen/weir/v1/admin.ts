@@ -220,6 +220,29 @@ export namespace AlarmSeverity {
   export type UNRECOGNIZED = typeof AlarmSeverity.UNRECOGNIZED;
 }
 
+/** How urgent a finding is. */
+export const FindingSeverity = {
+  /** FINDING_SEVERITY_UNSPECIFIED - This value is never sent. */
+  FINDING_SEVERITY_UNSPECIFIED: 0,
+  /** FINDING_SEVERITY_INFO - The finding is only a note. */
+  FINDING_SEVERITY_INFO: 1,
+  /** FINDING_SEVERITY_WARNING - One more fault would cause requests to fail. */
+  FINDING_SEVERITY_WARNING: 2,
+  /** FINDING_SEVERITY_ERROR - Requests are failing or are about to fail. */
+  FINDING_SEVERITY_ERROR: 3,
+  UNRECOGNIZED: -1,
+} as const;
+
+export type FindingSeverity = typeof FindingSeverity[keyof typeof FindingSeverity];
+
+export namespace FindingSeverity {
+  export type FINDING_SEVERITY_UNSPECIFIED = typeof FindingSeverity.FINDING_SEVERITY_UNSPECIFIED;
+  export type FINDING_SEVERITY_INFO = typeof FindingSeverity.FINDING_SEVERITY_INFO;
+  export type FINDING_SEVERITY_WARNING = typeof FindingSeverity.FINDING_SEVERITY_WARNING;
+  export type FINDING_SEVERITY_ERROR = typeof FindingSeverity.FINDING_SEVERITY_ERROR;
+  export type UNRECOGNIZED = typeof FindingSeverity.UNRECOGNIZED;
+}
+
 /** The request of AdminService.ListAgents. */
 export interface ListAgentsRequest {
   /** The maximum number of results per page, from 1 to 1000. The value 0 means 100. */
@@ -925,6 +948,64 @@ export interface ListAlarmsResponse {
   channels: AlarmChannel[];
   /** Whether the responding replica is responsible for sending notifications. */
   sending: boolean;
+}
+
+/** The request of AdminService.Diagnose. */
+export interface DiagnoseRequest {
+  /** Limits the findings about services to one namespace, and to their causes. An empty value selects all namespaces. */
+  namespace: string;
+  /** The caller's version of Weir, which the replica compares with its own. The field may be empty. */
+  clientVersion: string;
+  /** The address at which the caller reaches the replica. If it is empty, suggested commands use the listening address. */
+  serverAddress: string;
+  /** The flags that suggested `weir` commands need to reach `server_address`, each with a leading space. */
+  commandFlags: string;
+}
+
+/** Identifies a finding. */
+export interface FindingName {
+  /** The ID of the check. */
+  id: string;
+  /** The finding's subject. */
+  subject: string;
+}
+
+/** A problem that a check found. */
+export interface Finding {
+  /** The ID of the check. */
+  id: string;
+  /** The severity. A cause has the highest severity of its effects. */
+  severity: FindingSeverity;
+  /** The affected component, such as `orders`, `shop/cart`, `machine 10.0.0.7` or `agent web-1`. */
+  subject: string;
+  /** A description of the problem. */
+  what: string;
+  /** An explanation of the problem's impact. */
+  why: string;
+  /** A command that diagnoses or fixes the problem. */
+  fix: string;
+  /** For the cause of an incident, the other services whose findings follow from it. */
+  affects: string[];
+  /** For an effect, the finding about its cause. */
+  causedBy: FindingName | undefined;
+}
+
+/** The response of AdminService.Diagnose. */
+export interface DiagnoseResponse {
+  /** Up to 10,000 findings, with the most urgent incident first. */
+  findings: Finding[];
+  /** The number of further findings, which are less urgent than the listed ones. */
+  omittedCount: number;
+  /** The IDs of the checks that ran. */
+  checked: string[];
+  /** The IDs of the checks that were skipped for lack of data. */
+  notChecked: string[];
+  /** The number of checked services. */
+  serviceCount: number;
+  /** The number of instances of the checked services. */
+  instanceCount: number;
+  /** The number of agents that are connected to the responding replica, or have recently disconnected. */
+  agentCount: number;
 }
 
 /** The request of AdminService.ListCallers. */
@@ -4990,6 +5071,385 @@ export const ListAlarmsResponse: MessageFns<ListAlarmsResponse> = {
   },
 };
 
+function createBaseDiagnoseRequest(): DiagnoseRequest {
+  return { namespace: "", clientVersion: "", serverAddress: "", commandFlags: "" };
+}
+
+export const DiagnoseRequest: MessageFns<DiagnoseRequest> = {
+  encode(message: DiagnoseRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.clientVersion !== "") {
+      writer.uint32(18).string(message.clientVersion);
+    }
+    if (message.serverAddress !== "") {
+      writer.uint32(26).string(message.serverAddress);
+    }
+    if (message.commandFlags !== "") {
+      writer.uint32(34).string(message.commandFlags);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DiagnoseRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDiagnoseRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.clientVersion = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.serverAddress = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.commandFlags = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFindingName(): FindingName {
+  return { id: "", subject: "" };
+}
+
+export const FindingName: MessageFns<FindingName> = {
+  encode(message: FindingName, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.subject !== "") {
+      writer.uint32(18).string(message.subject);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FindingName {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFindingName();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.subject = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFinding(): Finding {
+  return { id: "", severity: 0, subject: "", what: "", why: "", fix: "", affects: [], causedBy: undefined };
+}
+
+export const Finding: MessageFns<Finding> = {
+  encode(message: Finding, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.severity !== 0) {
+      writer.uint32(16).int32(message.severity);
+    }
+    if (message.subject !== "") {
+      writer.uint32(26).string(message.subject);
+    }
+    if (message.what !== "") {
+      writer.uint32(34).string(message.what);
+    }
+    if (message.why !== "") {
+      writer.uint32(42).string(message.why);
+    }
+    if (message.fix !== "") {
+      writer.uint32(50).string(message.fix);
+    }
+    for (const v of message.affects) {
+      writer.uint32(58).string(v!);
+    }
+    if (message.causedBy !== undefined) {
+      FindingName.encode(message.causedBy, writer.uint32(66).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Finding {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFinding();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.severity = reader.int32() as any;
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.subject = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.what = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.why = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.fix = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.affects.push(reader.string());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.causedBy = FindingName.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDiagnoseResponse(): DiagnoseResponse {
+  return {
+    findings: [],
+    omittedCount: 0,
+    checked: [],
+    notChecked: [],
+    serviceCount: 0,
+    instanceCount: 0,
+    agentCount: 0,
+  };
+}
+
+export const DiagnoseResponse: MessageFns<DiagnoseResponse> = {
+  encode(message: DiagnoseResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.findings) {
+      Finding.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.omittedCount !== 0) {
+      writer.uint32(16).uint32(message.omittedCount);
+    }
+    for (const v of message.checked) {
+      writer.uint32(26).string(v!);
+    }
+    for (const v of message.notChecked) {
+      writer.uint32(34).string(v!);
+    }
+    if (message.serviceCount !== 0) {
+      writer.uint32(40).uint32(message.serviceCount);
+    }
+    if (message.instanceCount !== 0) {
+      writer.uint32(48).uint32(message.instanceCount);
+    }
+    if (message.agentCount !== 0) {
+      writer.uint32(56).uint32(message.agentCount);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DiagnoseResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDiagnoseResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.findings.push(Finding.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.omittedCount = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.checked.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.notChecked.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.serviceCount = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.instanceCount = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.agentCount = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseListCallersRequest(): ListCallersRequest {
   return { namespace: "", service: "", pageSize: 0, pageToken: "" };
 }
@@ -5696,6 +6156,16 @@ export const AdminServiceService = {
     responseSerialize: (value: ListAlarmsResponse): Buffer => Buffer.from(ListAlarmsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListAlarmsResponse => ListAlarmsResponse.decode(value),
   },
+  /** Diagnoses the mesh as the responding replica sees it, and returns the findings with each cause before its effects. */
+  diagnose: {
+    path: "/weir.v1.AdminService/Diagnose" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DiagnoseRequest): Buffer => Buffer.from(DiagnoseRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): DiagnoseRequest => DiagnoseRequest.decode(value),
+    responseSerialize: (value: DiagnoseResponse): Buffer => Buffer.from(DiagnoseResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): DiagnoseResponse => DiagnoseResponse.decode(value),
+  },
 } as const;
 
 export interface AdminServiceServer extends UntypedServiceImplementation {
@@ -5718,6 +6188,8 @@ export interface AdminServiceServer extends UntypedServiceImplementation {
   listCallers: handleUnaryCall<ListCallersRequest, ListCallersResponse>;
   /** Lists the alarms of the whole mesh and the delivery status of notifications. */
   listAlarms: handleUnaryCall<ListAlarmsRequest, ListAlarmsResponse>;
+  /** Diagnoses the mesh as the responding replica sees it, and returns the findings with each cause before its effects. */
+  diagnose: handleUnaryCall<DiagnoseRequest, DiagnoseResponse>;
 }
 
 export interface AdminServiceClient extends Client {
@@ -5851,6 +6323,22 @@ export interface AdminServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListAlarmsResponse) => void,
+  ): ClientUnaryCall;
+  /** Diagnoses the mesh as the responding replica sees it, and returns the findings with each cause before its effects. */
+  diagnose(
+    request: DiagnoseRequest,
+    callback: (error: ServiceError | null, response: DiagnoseResponse) => void,
+  ): ClientUnaryCall;
+  diagnose(
+    request: DiagnoseRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DiagnoseResponse) => void,
+  ): ClientUnaryCall;
+  diagnose(
+    request: DiagnoseRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DiagnoseResponse) => void,
   ): ClientUnaryCall;
 }
 

@@ -192,7 +192,7 @@ function isTolerable(period: FailingPeriod, tolerated: number): boolean {
   return excessOf(period, tolerated) + excessOf(period.after, tolerated) <= 0;
 }
 
-function successesToRecover({ failures, total }: FailureCounts): number {
+export function successesToRecover({ failures, total }: FailureCounts): number {
   const improbableRun = Math.log(FALSE_RECOVERY_PROBABILITY) / Math.log(1 - failures / total);
   return Math.max(MIN_SUCCESSES, Math.ceil(improbableRun));
 }

@@ -1,5 +1,6 @@
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import type { OutboundTraffic } from "../traffic-report.ts";
+import { MachinePaths } from "./machine-paths.ts";
 import {
   ServiceHealth,
   TRAFFIC_SYMPTOMS,
@@ -18,6 +19,7 @@ export interface ServiceIncident extends TrafficIncident {
 
 /** Holds the `ServiceHealth` of every service that has received traffic. */
 export class MeshHealth {
+  readonly paths = new MachinePaths();
   #thresholds: TrafficThresholds;
   readonly #services = new Map<ServiceKey, ServiceHealth>();
 
@@ -39,7 +41,9 @@ export class MeshHealth {
   }
 
   record(traffic: OutboundTraffic, nowMs: number): void {
-    this.findOrAdd(serviceKey(traffic.namespace, traffic.service), nowMs).record(traffic, nowMs);
+    const key = serviceKey(traffic.namespace, traffic.service);
+    const health = this.findOrAdd(key, nowMs);
+    for (const id of health.record(traffic, nowMs)) this.paths.watch(key, id, health.countDelayed);
   }
 
   /** @param exists omits the services that no longer exist, so that replicas do not keep passing their incidents on */
@@ -60,8 +64,12 @@ export class MeshHealth {
   }
 
   forgetMissing(exists: (key: ServiceKey) => boolean, nowMs: number): void {
-    for (const [key, { usedAtMs }] of this.#services)
-      if (nowMs - usedAtMs > MISSING_SERVICE_KEPT_MS && !exists(key)) this.#services.delete(key);
+    for (const [key, health] of this.#services) {
+      health.forgetIdle(nowMs);
+      if (nowMs - health.usedAtMs > MISSING_SERVICE_KEPT_MS && !exists(key))
+        this.#services.delete(key);
+    }
+    this.paths.review((key, id) => this.#services.get(key)?.breakdown.suspicionOf(id, nowMs) ?? 0);
   }
 
   findOrAdd(key: ServiceKey, nowMs: number): ServiceHealth {

@@ -4,7 +4,7 @@ import {
   equalLatencies,
 } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { NO_CONNECTIONS } from "../connection-counts.ts";
-import type { OutboundTraffic, RequestCount } from "../traffic-report.ts";
+import { EMPTY_OUTBOUND, type OutboundTraffic, type RequestCount } from "../traffic-report.ts";
 import { ServiceHealth } from "./service-health.ts";
 
 const THRESHOLDS = { failed: 5, refused: 10, abandoned: 10, broken: 10, slow: 2_000 };
@@ -102,4 +102,64 @@ test("a restarted replica reports rarely reset connections for as long as the fo
     [former, restarted].map((one) => one.incidents(minute * MINUTE_MS).broken?.failures);
   expect(failuresAt(8)).toEqual([6, 6]);
   expect(failuresAt(9)).toEqual([undefined, undefined]);
+});
+
+function callShop(
+  health: ServiceHealth,
+  second: number,
+  pay: Pick<RequestCount, "outcome" | "cause">,
+) {
+  const row = { endpoint: "a", latency: [], latencySumMs: 0 };
+  const requests: RequestCount[] = [
+    { ...row, operation: "Browse", outcome: "success", cause: "", count: 1_000 },
+    { ...row, operation: "Pay", ...pay, count: 1 },
+  ];
+  health.record({ ...EMPTY_OUTBOUND, namespace: "a", service: "b", requests }, second * 1_000);
+}
+
+test.each([
+  ["failed", { outcome: "server_error", cause: "500" }],
+  ["refused", { outcome: "refused", cause: "access" }],
+  ["abandoned", { outcome: "abandoned", cause: "" }],
+] as const)(
+  "a rare operation whose requests are all %s is an incident until it works again",
+  (symptom, result) => {
+    const health = new ServiceHealth(THRESHOLDS);
+    for (let second = 0; second < 10; second++) callShop(health, second, result);
+    const incident = health.incidents(10_000)[symptom];
+    expect(incident).toMatchObject({
+      operation: "Pay",
+      isOfOperation: true,
+      failures: 10,
+      total: 10,
+    });
+    const peer = new ServiceHealth(THRESHOLDS);
+    if (incident !== undefined) peer.adopt(symptom, incident, 10_000);
+    expect(peer.incidents(11_000)[symptom]).toMatchObject({
+      operation: "Pay",
+      isOfOperation: true,
+    });
+    expect(peer.incidents(3 * MINUTE_MS)[symptom]).toBeUndefined();
+    for (let second = 10; second < 17; second++)
+      callShop(health, second, { outcome: "success", cause: "" });
+    expect(health.incidents(17_000)[symptom]).toBeUndefined();
+  },
+);
+
+test("a brief fault of a busy operation is no incident", () => {
+  const health = new ServiceHealth(THRESHOLDS);
+  for (let second = 0; second <= 120; second++) {
+    const outcome = second < 120 ? "success" : "server_error";
+    const row = {
+      operation: "Pay",
+      endpoint: "a",
+      cause: "",
+      count: 100,
+      latency: [],
+      latencySumMs: 0,
+    };
+    const requests = [{ ...row, outcome } as const];
+    health.record({ ...EMPTY_OUTBOUND, namespace: "a", service: "b", requests }, second * 1_000);
+  }
+  expect(health.incidents(121_000).failed).toBeUndefined();
 });

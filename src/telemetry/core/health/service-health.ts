@@ -1,13 +1,19 @@
 import { OTHER_OPERATION } from "../../../shared/core/operation.ts";
-import { formatRequestResult, type RequestOutcome } from "../../../shared/core/request-outcome.ts";
-import { closedCount, NO_CONNECTIONS, sumOfConnections } from "../connection-counts.ts";
-import { countSlowerThan } from "../latency-histogram.ts";
-import { totalResultCount } from "../request-stats.ts";
+import { formatRequestResult } from "../../../shared/core/request-outcome.ts";
+import {
+  type ConnectionCounts,
+  closedCount,
+  NO_CONNECTIONS,
+  sumOfConnections,
+} from "../connection-counts.ts";
+import { countSlowerThan, halfBucketOf } from "../latency-histogram.ts";
 import { ALARM_WINDOW_MS } from "../stats-windows.ts";
 import type { OutboundTraffic, RequestCount } from "../traffic-report.ts";
 import { FailureEvidence, type Incident } from "./failure-evidence.ts";
 import { type CauseCount, type FailureCause, MainCauseTracker } from "./main-cause.ts";
+import { OperationHealth, type OperationSymptom, SYMPTOM_OF_OUTCOME } from "./operation-health.ts";
 import { type EventSeries, RecurringEvent } from "./recurring-event.ts";
+import { TrafficBreakdown } from "./traffic-breakdown.ts";
 
 export const TRAFFIC_SYMPTOMS = ["failed", "refused", "abandoned", "slow", "broken"] as const;
 
@@ -18,14 +24,25 @@ export type TrafficSymptom = (typeof TRAFFIC_SYMPTOMS)[number];
 export type TrafficThresholds = Readonly<Record<TrafficSymptom, number>>;
 
 export interface TrafficIncident extends Incident, FailureCause {
-  /** For the symptom `broken`, the usual pause between broken connections, which decides when the incident ends. */
+  /** For broken connections and for one operation, the usual pause between failures, which decides when the incident ends. */
   readonly usualPauseMs?: number | undefined;
+  /** Whether the counts cover only `operation`, because the service's total is within its threshold. */
+  readonly isOfOperation?: boolean | undefined;
 }
 
 export type TrafficIncidents = Readonly<Partial<Record<TrafficSymptom, TrafficIncident>>>;
 
 /** The share of requests that is slower than the 99th percentile. */
 const TOLERATED_SLOW_SHARE = 0.01;
+
+/** Limits and long polls routinely affect a part of one operation's requests, so only a majority counts. */
+const TOLERATED_OPERATION_SHARE: Readonly<Record<OperationSymptom, number>> = {
+  failed: 0,
+  refused: 0.5,
+  abandoned: 0.5,
+};
+
+const OPERATION_SYMPTOMS = ["failed", "refused", "abandoned"] as const;
 
 /** How long reset connections are reported. It is shorter than the alarm's delay, so one restart raises no alarm. */
 const RESET_REPORTED_MS = 30_000;
@@ -44,6 +61,17 @@ interface SymptomRecord {
 /** Judges the traffic of one service. Alarms, `weir check`, the dashboard and Prometheus alerts all show its result. */
 export class ServiceHealth {
   usedAtMs = 0;
+  readonly #operations = new OperationHealth((symptom) =>
+    Math.max(TOLERATED_OPERATION_SHARE[symptom], this.#tolerated(symptom)),
+  );
+  readonly countDelayed = (row: RequestCount): number => this.#operations.countDelayed(row);
+  readonly countSlow = (row: RequestCount): number =>
+    row.latency.length <= this.#quickBuckets
+      ? 0
+      : Math.min(row.count, countSlowerThan(row, this.#thresholds.slow));
+  readonly breakdown = new TrafficBreakdown(this);
+  /** A histogram of at most this length has no slow request. */
+  #quickBuckets = 0;
   #thresholds: TrafficThresholds;
   readonly #records = new Map<TrafficSymptom, SymptomRecord>();
   readonly #failures = new RecurringEvent();
@@ -53,21 +81,33 @@ export class ServiceHealth {
 
   constructor(thresholds: TrafficThresholds) {
     this.#thresholds = thresholds;
+    this.setThresholds(thresholds);
   }
 
   setThresholds(thresholds: TrafficThresholds): void {
     // Requests that exceeded the old latency threshold may be within a higher threshold.
     if (thresholds.slow > this.#thresholds.slow) this.#records.get("slow")?.evidence.end();
     this.#thresholds = thresholds;
+    this.#quickBuckets = halfBucketOf(thresholds.slow) - 1;
   }
 
-  /** @param traffic the report of one second */
-  record({ requests, endpoints }: OutboundTraffic, nowMs: number): void {
-    if (requests.length > 0) this.#addRequests(requests, nowMs);
+  /**
+   * @param traffic the report of one second
+   * @returns the instances that had bad attempts
+   */
+  record(traffic: OutboundTraffic, nowMs: number): readonly string[] {
+    const { requests, endpoints } = traffic;
     let sum = NO_CONNECTIONS;
     for (const { connections } of endpoints)
       if (connections !== undefined) sum = sumOfConnections(sum, connections);
-    if (sum === NO_CONNECTIONS) return;
+    const connections = sum === NO_CONNECTIONS ? undefined : sum;
+    const suspects = this.breakdown.record(traffic, connections, nowMs);
+    if (requests.length > 0) this.#addRequests(requests, nowMs);
+    if (connections !== undefined) this.#addConnections(connections, nowMs);
+    return suspects;
+  }
+
+  #addConnections(sum: ConnectionCounts, nowMs: number): void {
     if (sum.open > 0) this.#openConnectionAtMs = nowMs;
     const broken = (["dropped", "reset"] as const).map((cause) => ({
       operation: "",
@@ -87,7 +127,17 @@ export class ServiceHealth {
     }
     const { usualPauseMs } = this.#brokenConnections.series(nowMs);
     incidents.broken &&= { ...incidents.broken, usualPauseMs };
+    for (const symptom of OPERATION_SYMPTOMS) {
+      if (incidents[symptom] !== undefined) this.#operations.discard(symptom);
+      const incident = this.#operations.incident(symptom, nowMs);
+      if (incident !== undefined) incidents[symptom] = { ...incident, isOfOperation: true };
+    }
     return incidents;
+  }
+
+  forgetIdle(nowMs: number): void {
+    this.#operations.forgetIdle(nowMs);
+    this.breakdown.forgetIdle(nowMs);
   }
 
   /** Whether the latest requests failed, and callers have not stopped calling. */
@@ -106,6 +156,11 @@ export class ServiceHealth {
 
   /** See `FailureEvidence.adopt`. */
   adopt(symptom: TrafficSymptom, incident: TrafficIncident, nowMs: number): void {
+    if (incident.isOfOperation) {
+      const known = OPERATION_SYMPTOMS.find((one) => one === symptom);
+      if (known !== undefined) this.#operations.adopt(known, incident, nowMs);
+      return;
+    }
     const { evidence, causes } = this.#recordOf(symptom);
     if (!evidence.adopt(incident, nowMs)) return;
     causes.add([{ ...incident, count: 1 }]);
@@ -116,18 +171,27 @@ export class ServiceHealth {
 
   #addRequests(rows: readonly RequestCount[], nowMs: number): void {
     this.#requestAtMs = nowMs;
-    const total = totalResultCount(rows);
-    const failed = causesOf(rows, ["server_error", "no_response"]);
-    this.#failures.add(this.#add("failed", failed, total, nowMs), nowMs);
-    this.#add("refused", causesOf(rows, ["refused"]), total, nowMs);
-    this.#add("abandoned", causesOf(rows, ["abandoned"]), total, nowMs);
-    const successes = rows.filter(({ outcome }) => outcome === "success");
-    const slow = successes.map((row) => ({
-      operation: operationOf(row),
-      cause: "",
-      count: Math.min(row.count, countSlowerThan(row, this.#thresholds.slow)),
-    }));
-    this.#add("slow", slow, totalResultCount(successes), nowMs);
+    this.#operations.record(rows, nowMs);
+    const bad: Record<OperationSymptom | "slow", CauseCount[]> = {
+      failed: [],
+      refused: [],
+      abandoned: [],
+      slow: [],
+    };
+    let [total, successes] = [0, 0];
+    for (const row of rows) {
+      total += row.count;
+      const symptom = SYMPTOM_OF_OUTCOME[row.outcome];
+      if (symptom !== undefined) bad[symptom].push(causeOf(row, row.count));
+      if (row.outcome !== "success") continue;
+      successes += row.count;
+      const slowCount = this.countSlow(row);
+      if (slowCount > 0) bad.slow.push(causeOf(row, slowCount));
+    }
+    this.#failures.add(this.#add("failed", bad.failed, total, nowMs), nowMs);
+    this.#add("refused", bad.refused, total, nowMs);
+    this.#add("abandoned", bad.abandoned, total, nowMs);
+    this.#add("slow", bad.slow, successes, nowMs);
   }
 
   /** @returns the number of failures */
@@ -163,19 +227,7 @@ export class ServiceHealth {
   }
 }
 
-function causesOf(
-  rows: readonly RequestCount[],
-  outcomes: readonly RequestOutcome[],
-): CauseCount[] {
-  return rows
-    .filter(({ outcome }) => outcomes.includes(outcome))
-    .map((row) => ({
-      operation: operationOf(row),
-      cause: row.cause && formatRequestResult(row),
-      count: row.count,
-    }));
-}
-
-function operationOf({ operation }: RequestCount): string {
-  return operation === OTHER_OPERATION ? "" : operation;
+function causeOf(row: RequestCount, count: number): CauseCount {
+  const operation = row.operation === OTHER_OPERATION ? "" : row.operation;
+  return { operation, cause: row.cause && formatRequestResult(row), count };
 }

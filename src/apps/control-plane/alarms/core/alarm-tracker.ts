@@ -1,8 +1,11 @@
-import { type Alarm, type AlarmProblem, alarmKey } from "./alarm.ts";
+import { type Alarm, type AlarmProblem, type AlarmSeverity, alarmKey } from "./alarm.ts";
 import type { AlarmRule } from "./alarm-rule.ts";
 
 /** How long a problem without an alarm stays tracked while undetected. Statistics fluctuate at low traffic. */
 const PENDING_GAP_MS = 20_000;
+
+/** The most affected services that the text of an alarm names. */
+const MAX_NAMED = 20;
 
 export interface RuleSettings {
   readonly isOff?: boolean;
@@ -19,7 +22,9 @@ export interface AlarmRuleResults {
   readonly unjudged: readonly string[];
 }
 
-export interface TrackedProblem extends Omit<Alarm, "startedAtMs">, Pick<AlarmProblem, "evidence"> {
+export interface TrackedProblem
+  extends Omit<Alarm, "startedAtMs">,
+    Pick<AlarmProblem, "evidence" | "causedBy" | "affects"> {
   readonly isFiring: boolean;
   /** Whether the last poll found the problem. */
   readonly isPresent: boolean;
@@ -30,6 +35,8 @@ interface Entry {
   readonly sinceMs: number;
   seenMs: number;
   alarm: Alarm | undefined;
+  /** The entry whose alarm reports this one's incident, so that this one's alarm is not sent. */
+  coveredBy?: Entry | undefined;
 }
 
 export interface AlarmTrackerOptions<Facts> {
@@ -64,30 +71,35 @@ export class AlarmTracker<Facts> {
     return [...this.#entries.values()].flatMap(({ alarm }) => alarm ?? []);
   }
 
-  /** The active alarms whose problem was still present at the last poll. */
+  /** The alarms to send: those whose problem was present at the last poll, and one for each incident. */
   get found(): Alarm[] {
-    const entries = [...this.#entries.values()];
+    const entries = [...this.#entries.values()].filter(({ coveredBy }) => coveredBy === undefined);
     return entries.flatMap(({ alarm, seenMs }) => (seenMs < this.#lookedAtMs ? [] : (alarm ?? [])));
   }
 
   /** All tracked problems with their latest measurements, including those too recent to raise an alarm. */
   get problems(): TrackedProblem[] {
     return [...this.#entries.values()].flatMap(({ problem, alarm, seenMs }) => {
-      const { rule, subject, what, fix, evidence } = problem;
+      const { rule, subject, what, fix, evidence, causedBy, affects } = problem;
       const known = alarm ?? this.#rules.get(rule);
       if (known === undefined) return [];
       const state = { isFiring: alarm !== undefined, isPresent: seenMs >= this.#lookedAtMs };
       const { severity, why } = known;
-      return { rule, severity, subject, what, why, fix, ...state, ...(evidence && { evidence }) };
+      const details = {
+        ...(evidence && { evidence }),
+        ...(causedBy && { causedBy }),
+        ...(affects && { affects }),
+      };
+      return { rule, severity, subject, what, why, fix, ...state, ...details };
     });
   }
 
-  /** Returns the problems in `facts` without recording them. */
-  preview(facts: Facts): AlarmTracker<Facts>["problems"] {
+  /** Returns the problems that `results` would lead to, without recording them. */
+  preview(results: AlarmRuleResults): AlarmTracker<Facts>["problems"] {
     const tracker = new AlarmTracker(this.#options);
-    // The earlier time marks an active alarm as ended unless `facts` still show its problem.
+    // The earlier time marks an active alarm as ended unless `results` still show its problem.
     for (const alarm of this.alarms) tracker.adopt(alarm, -1);
-    tracker.observe(tracker.judge(facts), 0, 0);
+    tracker.observe(results, 0, 0);
     return tracker.problems;
   }
 
@@ -113,6 +125,44 @@ export class AlarmTracker<Facts> {
       if (entry.alarm !== undefined && unjudged.includes(entry.problem.rule)) entry.seenMs = nowMs;
       const gapMs = entry.alarm === undefined ? PENDING_GAP_MS : this.#options.resolveAfterMs;
       if (entry.seenMs < nowMs && nowMs - entry.seenMs >= gapMs) this.#entries.delete(key);
+    }
+    const present = problems.flatMap((problem) => this.#entries.get(alarmKey(problem)) ?? []);
+    const incidents = Map.groupBy(present, ({ problem }) => problem.causedBy ?? alarmKey(problem));
+    for (const [key, entries] of incidents)
+      this.#chooseAlarm(this.#entries.get(key), entries, nowMs, wallMs);
+  }
+
+  /**
+   * Lets one alarm stand for an incident. The cause's alarm fires with the first alarm of an effect. An error is never
+   * covered by a warning, which some channels do not receive.
+   */
+  #chooseAlarm(
+    cause: Entry | undefined,
+    entries: readonly Entry[],
+    nowMs: number,
+    wallMs: number,
+  ): void {
+    const firing = entries.filter(({ alarm }) => alarm !== undefined);
+    if (firing.length === 0) return;
+    if (cause !== undefined && cause.alarm === undefined) {
+      const isError = firing.some(({ alarm }) => alarm?.severity === "error");
+      this.#fire(cause, wallMs - (nowMs - cause.sinceMs), isError ? "error" : undefined);
+    }
+    const sent: Entry[] = [];
+    const isSent = (entry: Entry): number => Number(entry.coveredBy === undefined);
+    for (const entry of new Set(
+      [cause ?? [], firing.sort((a, b) => isSent(b) - isSent(a))].flat(),
+    )) {
+      const covers = ({ alarm }: Entry): boolean =>
+        alarm?.severity === "error" || entry.alarm?.severity === "warning";
+      // An effect may take a little longer to end than its cause, and is no news until the cause's alarm is resolved.
+      const { coveredBy: former } = entry;
+      const isEnding =
+        former !== undefined &&
+        former.seenMs < nowMs &&
+        this.#entries.get(alarmKey(former.problem)) === former;
+      entry.coveredBy = sent.find(covers) ?? (isEnding ? former : undefined);
+      if (entry.coveredBy === undefined) sent.push(entry);
     }
   }
 
@@ -141,10 +191,27 @@ export class AlarmTracker<Facts> {
     entry.problem = problem;
     entry.seenMs = nowMs;
     const lastedMs = nowMs - entry.sinceMs;
-    if (entry.alarm !== undefined || lastedMs < this.#forMs(rule)) return;
-    const { isMuted: _, evidence: __, ...rest } = problem;
-    const { severity, why } = rule;
-    entry.alarm = { ...rest, severity, why, startedAtMs: Math.round(wallMs - lastedMs) };
+    if (entry.alarm === undefined && lastedMs >= this.#forMs(rule))
+      this.#fire(entry, wallMs - lastedMs);
+  }
+
+  /** @param severity overrides the rule's severity */
+  #fire(entry: Entry, startedAtMs: number, severity?: AlarmSeverity): void {
+    const { rule: id, subject, what, fix, affects = [] } = entry.problem;
+    const rule = this.#rules.get(id);
+    if (rule === undefined) return;
+    const more = affects.length > MAX_NAMED ? ` and ${affects.length - MAX_NAMED} more` : "";
+    const effects =
+      affects.length === 0 ? "" : ` This affects ${affects.slice(0, MAX_NAMED).join(", ")}${more}.`;
+    entry.alarm = {
+      rule: id,
+      subject,
+      what: what + effects,
+      fix,
+      severity: severity ?? rule.severity,
+      why: rule.why,
+      startedAtMs: Math.round(startedAtMs),
+    };
   }
 
   #forMs({ id, forMs }: AlarmRule<Facts>): number {

@@ -16,13 +16,17 @@ export interface AlarmProblem {
   readonly what: string;
   /** A command that diagnoses or fixes the problem. */
   readonly fix: string;
-  /** Set while an operator drains the subject. A muted problem neither starts nor resolves an alarm. */
+  /** Set if an operator has caused the problem on purpose. A muted problem neither starts nor resolves an alarm. */
   readonly isMuted?: boolean;
   readonly evidence?: TrafficEvidence;
+  /** The key of the problem that this one follows from. */
+  readonly causedBy?: string;
+  /** The other services whose problems follow from this one. */
+  readonly affects?: readonly string[];
 }
 
 /** A problem that has persisted for its rule's minimum duration. */
-export interface Alarm extends Omit<AlarmProblem, "isMuted" | "evidence"> {
+export interface Alarm extends Omit<AlarmProblem, "isMuted" | "evidence" | "causedBy" | "affects"> {
   readonly severity: AlarmSeverity;
   /** The impact of the problem, in one sentence. */
   readonly why: string;

@@ -58,7 +58,7 @@ const INCIDENT = {
 
 const ORDERS: ServiceMeasurements = {
   usableCount: 2,
-  isMuted: false,
+  isPlannedOutage: false,
   hasFailingCallers: false,
   incidents: {},
 };
@@ -292,9 +292,11 @@ test("a rule's problems for the same subject are merged into one alarm", () => {
   ]);
 });
 
-test("a service's alarm neither starts nor resolves while an operator drains the service", () => {
+test("a service's alarm neither starts nor resolves during a planned outage", () => {
   const bad = { usableCount: 0 };
-  const drained = withService({ ...bad, isMuted: true });
+  const resting = anInstanceListing({ isDraining: true, isInMaintenance: true });
+  const measured = { ...ORDERS, ...bad, isPlannedOutage: true };
+  const drained = changed(withServices(aService([resting], { measured })));
   expect(changesOf(aTracker(), [[600, drained]])).toEqual([]);
   expect(
     changesOf(aTracker(), [
@@ -384,7 +386,7 @@ test("notifications describe the problem, its impact and the fix", () => {
     [
       "ERROR service-without-endpoints: orders",
       "The service has 2 instances and none is healthy: a, b. Requests to the service fail with 503, unless they can fail over to another region, or an instance that has only stopped sending heartbeats still runs.",
-      "> weir endpoints orders    # then test the path or port of the health check: curl -v http://127.0.0.1:8080/",
+      "> curl -v http://127.0.0.1:8080/    # then start or repair the application, or correct its health check",
     ].join("\n"),
   );
   expect(shortNoticeText(notice)).toBe(

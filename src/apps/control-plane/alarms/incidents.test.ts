@@ -1,0 +1,278 @@
+import { expect, test } from "vitest";
+import {
+  type ModelledFault,
+  ModelledMesh,
+  SERVER_ERROR,
+} from "../../../../test/support/check/modelled-mesh.ts";
+import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
+import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
+import { NO_CONNECTIONS } from "../../../telemetry/core/connection-counts.ts";
+
+const MACHINES = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"] as const;
+const SHOP = {
+  web: ["checkout"],
+  checkout: ["rates", "rates", "rates", "stock"],
+  rates: [],
+  stock: [],
+};
+
+/** Starts two instances of each service on different machines, and lets the mesh run well for a while. */
+async function aMesh(
+  calls: Readonly<Record<string, readonly string[]>> = SHOP,
+  random = seededRandom(1),
+) {
+  const mesh = new ModelledMesh(calls, random);
+  for (const [i, service] of Object.keys(calls).entries())
+    for (const step of [0, 1]) mesh.start(service, MACHINES[(i + step) % MACHINES.length] ?? "");
+  await mesh.run(15);
+  return { mesh, random };
+}
+
+async function applyRoute({ plane }: ModelledMesh, name: string): Promise<void> {
+  const route = {
+    kind: "Route",
+    namespace: "default",
+    name,
+    etag: "",
+    source: "",
+    spec: JSON.stringify({ rules: [{ timeout: "1s" }] }),
+  };
+  await plane.access.resources.apply({ name: "ana", peer: "" }, [route], {
+    isValidateOnly: false,
+    requestId: "",
+  });
+}
+
+test("a failing dependency comes first, names its victims, and sends the only alarm", async () => {
+  const { mesh, random } = await aMesh();
+  mesh.fault = ({ to }) => (to.service === "rates" && random() < 0.2 ? SERVER_ERROR : undefined);
+  await mesh.run(90);
+  const causedBy = { id: "service-errors", subject: "rates" };
+  expect(await mesh.findings()).toMatchObject([
+    { ...causedBy, affects: ["web", "checkout"] },
+    { causedBy, what: expect.stringContaining("The likely cause is rates.") },
+    { causedBy },
+  ]);
+  mesh.fault = () => undefined;
+  await mesh.run(85);
+  expect(await mesh.findings()).toEqual([]);
+  expect(mesh.sent).toMatchObject([
+    { subject: "rates", what: expect.stringContaining("This affects web, checkout.") },
+  ]);
+});
+
+test("a dependency that fails now and then does not hide its caller's own outage", async () => {
+  const { mesh, random } = await aMesh();
+  const flaky: ModelledFault = ({ to }) =>
+    to.service === "stock" && random() < 0.15 ? SERVER_ERROR : undefined;
+  mesh.fault = flaky;
+  await mesh.run(90);
+  mesh.fault = (call) =>
+    call.to.service === "checkout" && random() < 0.8 ? SERVER_ERROR : flaky(call);
+  await mesh.run(40);
+  expect((await mesh.findings())[0]).toMatchObject({ subject: "checkout", affects: ["web"] });
+  expect(mesh.sent.map(({ subject }) => subject)).toEqual(["stock", "checkout"]);
+});
+
+test("a dependency within its thresholds is the cause if a caller multiplies its failures", async () => {
+  const { mesh } = await aMesh({ web: Array.from({ length: 10 }, () => "rates"), rates: [] });
+  let count = 0;
+  mesh.fault = ({ to }) =>
+    to.service === "rates" && ++count % 35 === 0 ? SERVER_ERROR : undefined;
+  await mesh.run(90);
+  const cause = { subject: "rates", severity: "error" };
+  expect((await mesh.findings())[0]).toMatchObject({ ...cause, id: "dependency-failing" });
+  expect(mesh.sent).toMatchObject([cause]);
+});
+
+test("a bad version is named with its deploy", async () => {
+  const { mesh } = await aMesh();
+  const { id } = mesh.start("stock", MACHINES[1], "v2");
+  mesh.fault = ({ to }) => (to.version === "v2" ? SERVER_ERROR : undefined);
+  await mesh.run(20);
+  const [first] = await mesh.findings();
+  expect(first?.what).toContain(`limited to version v2 (the instance ${id} on 10.0.0.2)`);
+  expect(first?.what).toContain("A deploy of version v2 started 1s before the problem began.");
+});
+
+test.each([
+  ["refusals", { outcome: "refused", cause: "rule:all" }, "service-refused"],
+  ["client errors", { outcome: "client_error", cause: "404" }, "dependency-failing"],
+] as const)("%s after a changed Route name the Route", async (_, result, id) => {
+  const { mesh } = await aMesh();
+  await applyRoute(mesh, "stock");
+  mesh.fault = ({ to }) => (to.service === "stock" ? result : undefined);
+  await mesh.run(20);
+  const what = expect.stringContaining("The Route stock was changed 1s before");
+  expect((await mesh.findings())[0]).toMatchObject({ id, subject: "stock", what });
+});
+
+test("an instance stays a finding while callers eject it, although no request fails", async () => {
+  const { mesh } = await aMesh({ orders: [] });
+  const report = async (seconds: number, hung: { ejectedBy?: number; succeeded?: number }) => {
+    for (let i = 0; i < seconds; i++) {
+      const endpoints = [
+        { id: "orders-0", ...hung },
+        { id: "orders-1", succeeded: 5 },
+      ];
+      mesh.plane.traffic.reported(aTrafficReport({ endpoints }));
+      mesh.clock.advance(1_000);
+    }
+    return mesh.findings();
+  };
+  expect(await report(150, { ejectedBy: 1 })).toMatchObject([
+    {
+      id: "instance-failing",
+      what: expect.stringContaining("orders-0"),
+      fix: expect.stringContaining("weir drain orders orders-0"),
+    },
+  ]);
+  expect(await report(10, { succeeded: 5 })).toEqual([]);
+});
+
+test("a drain does not excuse the failures of the remaining instance", async () => {
+  const { mesh } = await aMesh({ orders: [] });
+  const request = { target: MACHINES[0], reason: "" };
+  await mesh.plane.access.maintenance.start(
+    { name: "ana", peer: "" },
+    request,
+    0,
+    new AbortController().signal,
+  );
+  mesh.instances.shift();
+  mesh.fault = () => SERVER_ERROR;
+  await mesh.run(80);
+  expect(mesh.sent).toMatchObject([{ rule: "service-errors", subject: "orders" }]);
+});
+
+test("a dead database is the cause, although its closed port reports no calls", async () => {
+  const { mesh } = await aMesh({ web: ["cart"], cart: [] });
+  const database = {
+    service: "db",
+    id: "db-1",
+    leaseMs: 300_000,
+    ports: [{ name: "", port: 5_432, protocol: "tcp" } as const],
+  };
+  mesh.plane.replica.register(aRegisterInput(database));
+  const endpoints = [{ id: "db-1", connections: { ...NO_CONNECTIONS, open: 2 } }];
+  mesh.plane.traffic.reported(aTrafficReport({ service: "db", source: "default/cart", endpoints }));
+  await mesh.run(5);
+  mesh.plane.replica.register(aRegisterInput({ ...database, health: "unhealthy", generation: 2 }));
+  mesh.fault = ({ to }) => (to.service === "cart" ? SERVER_ERROR : undefined);
+  await mesh.run(20);
+  expect((await mesh.findings())[0]).toMatchObject({
+    id: "service-without-endpoints",
+    subject: "db",
+    affects: ["web", "cart"],
+  });
+});
+
+test("the diagnosis of one namespace omits the services of another", async () => {
+  const { mesh } = await aMesh();
+  mesh.fault = () => SERVER_ERROR;
+  await mesh.run(20);
+  expect(await mesh.findings("default")).not.toEqual([]);
+  expect(await mesh.findings("shop")).toEqual([]);
+});
+
+/** Draws six services that call each other, in cycles too. The last service has a caller. */
+function aCallGraph(random: () => number): Record<string, string[]> {
+  const names = ["a", "b", "c", "d", "e", "f"];
+  const callees = (name: string, i: number): string[] => [
+    ...names.slice(i + 1, i + 2),
+    ...names.filter((other) => other !== name && random() < 0.12),
+  ];
+  return Object.fromEntries(names.map((name, i) => [name, callees(name, i)]));
+}
+
+type Injection = (
+  mesh: ModelledMesh,
+  random: () => number,
+) => { fault: ModelledFault; names: RegExp };
+
+function anInstanceOf({ instances }: ModelledMesh, random: () => number) {
+  const {
+    service = "",
+    id = "",
+    machine = "",
+  } = instances[Math.floor(random() * instances.length)] ?? {};
+  return { service, id, machine };
+}
+
+const INJECTIONS: Readonly<Record<string, Injection>> = {
+  "a service that fails one call in five"(mesh, random) {
+    const { service } = anInstanceOf(mesh, random);
+    const fault: ModelledFault = ({ to }) =>
+      to.service === service && random() < 0.2 ? SERVER_ERROR : undefined;
+    return { fault, names: new RegExp(`^${service}: (?!.*limited to)`) };
+  },
+  "a rare method"(mesh, random) {
+    const { service } = anInstanceOf(mesh, random);
+    const fault: ModelledFault = ({ to, operation }) =>
+      to.service === service && operation === "POST /pay" ? SERVER_ERROR : undefined;
+    return { fault, names: new RegExp(`^${service}: .*POST /pay`) };
+  },
+  "a hung instance"(mesh, random) {
+    const { service, id } = anInstanceOf(mesh, random);
+    return {
+      fault: ({ to }) => (to.id === id ? 60_000 : undefined),
+      names: new RegExp(`^${service}: .*the instance ${id} `),
+    };
+  },
+  "a slow service"(mesh, random) {
+    const { service } = anInstanceOf(mesh, random);
+    return {
+      fault: ({ to }) => (to.service === service ? 2_500 : undefined),
+      names: new RegExp(`^${service}: `),
+    };
+  },
+  "an unreachable machine"(mesh, random) {
+    const { machine } = anInstanceOf(mesh, random);
+    const fault: ModelledFault = ({ to }) =>
+      to.machine === machine ? { outcome: "no_response", cause: "no connection" } : undefined;
+    return { fault, names: new RegExp(`^machine ${machine}: `) };
+  },
+  "packet loss between two machines"(_, random) {
+    const first = Math.floor(random() * 3);
+    const pair: readonly string[] = MACHINES.slice(first, first + 2);
+    const fault: ModelledFault = ({ from, to }) =>
+      from.machine !== to.machine &&
+      pair.includes(from.machine) &&
+      pair.includes(to.machine) &&
+      random() < 0.45
+        ? 210 * 2 ** Math.floor(random() ** 3 * 5)
+        : undefined;
+    return { fault, names: new RegExp(`^network between ${pair.join(" and ")}: `) };
+  },
+};
+
+const SEEDS = [1, 2, 3, 4];
+
+test.each(Object.entries(INJECTIONS))(
+  "in drawn call graphs, the first finding names %s",
+  async (_, inject) => {
+    for (const seed of SEEDS) {
+      const random = seededRandom(seed);
+      const { mesh } = await aMesh(aCallGraph(random), random);
+      expect(await mesh.findings(), `seed ${seed}`).toEqual([]);
+      const { fault, names } = inject(mesh, random);
+      mesh.fault = fault;
+      await mesh.run(60);
+      const [first] = await mesh.findings();
+      expect.soft(`${first?.subject}: ${first?.what}`, `seed ${seed}`).toMatch(names);
+    }
+  },
+);
+
+test("in drawn call graphs, rare failures and a pause of all processes are no problem", async () => {
+  for (const seed of SEEDS) {
+    const random = seededRandom(seed);
+    const { mesh } = await aMesh(aCallGraph(random), random);
+    mesh.fault = () => 200;
+    await mesh.run(1);
+    mesh.fault = () => (random() < 0.0005 ? SERVER_ERROR : undefined);
+    await mesh.run(30);
+    expect.soft(await mesh.findings(), `seed ${seed}`).toEqual([]);
+  }
+});

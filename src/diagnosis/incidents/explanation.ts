@@ -1,0 +1,92 @@
+/** Puts the verdict about a service into the sentences that its findings end with. */
+import { formatDuration } from "../../shared/core/duration-text.ts";
+import type { MeshFacts } from "../facts.ts";
+import { abbreviateList } from "../rule.ts";
+import type { OwnProblem, ServiceVerdict } from "./causes.ts";
+import { changesBefore, type PrecedingChanges } from "./changes.ts";
+import type { Culprits } from "./culprits.ts";
+import type { InstanceEvidence } from "./evidence.ts";
+
+/** Returns where a service's problem starts and what came just before it, with a leading space; `""` if unknown. */
+export function explainProblem({ causes }: MeshFacts, subject: string): string {
+  const verdict = causes?.services.get(subject);
+  if (verdict === undefined) return "";
+  const { own, cause } = verdict;
+  if (own !== undefined) return culpritsText(own.culprits) + circumstancesText(own);
+  if (cause.isRefusal)
+    return ` The likely cause is that the mesh refuses calls to ${cause.subject}.`;
+  const article = /^(network|machine) /.test(cause.subject) ? "the " : "";
+  return ` The likely cause is ${article}${cause.subject}.`;
+}
+
+/** Like `explainProblem`, for a problem that only a resource can cause. @param onsetMs how long ago it began */
+export function explainByResource({ causes }: MeshFacts, subject: string, onsetMs: number): string {
+  const verdict: ServiceVerdict | undefined = causes?.services.get(subject);
+  return verdict === undefined ? "" : changesText(changesBefore(verdict.service, [], onsetMs));
+}
+
+/** Tells of the crash that took a service's last instance, with a leading space; `""` if there was none. */
+export function explainCrash({ causes }: MeshFacts, subject: string): string {
+  const crash = causes?.services.get(subject)?.service.crash;
+  if (crash === undefined) return "";
+  return ` The instance ${crash.instance} crashed ${roughDuration(crash.agoMs)} ago${crash.reason && `: ${crash.reason}`}.`;
+}
+
+export function circumstancesText(problem: OwnProblem): string {
+  const { onlyCaller, culprits } = problem;
+  const isWaiting = culprits?.symptom === "delayed" || culprits?.instances.some(gotNoResponse);
+  const doubt =
+    onlyCaller !== undefined && isWaiting
+      ? ` All of these calls come from ${onlyCaller}, so the network from there may be at fault instead.`
+      : "";
+  return changesText(problem) + doubt;
+}
+
+/** Names instances as in `the instance a on 10.0.0.1` or `version v2 (the instances a on 10.0.0.1, b on 10.0.0.2)`. */
+export function culpritNames({ instances, version }: Culprits): string {
+  const names = instances.map(({ id, machine }) => (machine === "" ? id : `${id} on ${machine}`));
+  const list = `the ${instances.length === 1 ? "instance" : "instances"} ${abbreviateList(names)}`;
+  return version === undefined ? list : `version ${version} (${list})`;
+}
+
+export function roughDuration(ms: number): string {
+  const unitMs = ms < 120_000 ? 1_000 : 60_000;
+  return formatDuration(Math.max(1, Math.round(ms / unitMs)) * unitMs);
+}
+
+function gotNoResponse({ cause }: InstanceEvidence): boolean {
+  return ["", "timeout", "abandoned", "no connection"].includes(cause);
+}
+
+function culpritsText(culprits: Culprits | undefined): string {
+  if (culprits === undefined) return "";
+  if (culprits.doOthersWork)
+    return ` The problem is limited to ${culpritNames(culprits)}, and the other instances work.`;
+  if (culprits.isNarrow) return ` The problem is worst at ${culpritNames(culprits)}.`;
+  const silent = culprits.instances.filter(
+    (one) => one.state === "serving" && one.ejection && gotNoResponse(one),
+  );
+  return silent.length === 0
+    ? ""
+    : ` Callers get no response from ${culpritNames({ ...culprits, instances: silent })}.`;
+}
+
+function changesText({ resource, deploy }: PrecedingChanges): string {
+  const before = (leadMs: number): string => `${roughDuration(leadMs)} before the problem began.`;
+  const sentences: string[] = [];
+  if (resource !== undefined) {
+    const { kind, name, isDeleted, leadMs } = resource;
+    sentences.push(
+      ` The ${kind} ${name} was ${isDeleted ? "deleted" : "changed"} ${before(leadMs)}`,
+    );
+  }
+  if (deploy !== undefined) {
+    const [version, ...more] = new Set(deploy.instances.map((one) => one.version));
+    const deployed =
+      version && more.length === 0
+        ? `version ${version}`
+        : abbreviateList(deploy.instances.map(({ id }) => id));
+    sentences.push(` A deploy of ${deployed} started ${before(deploy.leadMs)}`);
+  }
+  return sentences.join("");
+}
