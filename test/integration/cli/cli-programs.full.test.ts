@@ -1,6 +1,8 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { devConfigFrom } from "../../../src/apps/dev/config.ts";
+import { runDev } from "../../../src/apps/dev/main.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
@@ -154,4 +156,15 @@ test("a crash of an agent's application is logged, and is an event with its sign
   const reason = "the application was ended by SIGKILL";
   await expectEvent({ kind: "crashed", reason });
   expect([await agent.exited, agent.stderr]).toEqual([137, expect.stringContaining(reason)]);
+});
+
+test("the agent of weir dev uses free ports if its default ports are taken", async () => {
+  const flags = { stateDir: directory, serverListen: "127.0.0.1:0", serverAdmin: "127.0.0.1:0" };
+  const config = devConfigFrom({ flags, env: {} });
+  // The application's port stands in for the default ports, which the machine's own agent may use.
+  const taken = `127.0.0.1:${applicationPort}`;
+  const agent = { ...config.agent, listen: taken, admin: taken };
+  const dev = await runDev({ ...config, agent }, "test");
+  onTestFinished(() => dev.stop());
+  expect(dev.agent.movedPorts).toEqual({ listen: taken, admin: taken });
 });
