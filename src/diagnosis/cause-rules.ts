@@ -140,7 +140,7 @@ export const CAUSE_RULES: readonly DiagnosisRule[] = [
         .sort((a, b) => b.weight - a.weight)
         .map(({ name }) => name);
       return violationIf(names.length > 0, () => ({
-        subject: "requests",
+        subject: "recent requests",
         what: `Some recent requests to ${abbreviateList(names)} failed, were refused or were abandoned.`,
         fix: weirCommand(facts, `stat ${names[0]}`),
       }));
@@ -160,7 +160,8 @@ function failingInstances({ culprits }: OwnProblem): Culprits | undefined {
 function instancesText(culprits: Culprits): string {
   const { instances, symptom, doOthersWork } = culprits;
   const counts = sumOf(instances.map((one) => one[symptom]));
-  const names = culpritNames(culprits);
+  const names =
+    culprits.isNarrow || culprits.isAlone ? culpritNames(culprits) : "the service's instances";
   const others = doOthersWork ? " The other instances work." : "";
   if (symptom === "delayed")
     return `Responses from ${names} take much longer than usual (${countsText(counts)}).${others}`;
@@ -171,7 +172,7 @@ function instancesText(culprits: Culprits): string {
   const ejected = instances.some(staysEjected) ? ", and callers avoid it" : "";
   return (
     toSentence(
-      `attempts at ${names} fail or get no response${details && ` (${details})`}${instances.length === 1 ? ejected : ""}`,
+      `attempts at ${names} fail or get no response${details && ` (${details})`}${culprits.isNarrow && instances.length === 1 ? ejected : ""}`,
     ) + others
   );
 }

@@ -22,6 +22,8 @@ export interface Culprits {
   /** Whether the service's other instances are known to do better. */
   readonly isNarrow: boolean;
   readonly doOthersWork: boolean;
+  /** Whether callers have used only one instance of the service. */
+  readonly isAlone: boolean;
   /** Set if the instances share a version that no better instance has. */
   readonly version?: string | undefined;
 }
@@ -44,6 +46,7 @@ function culpritsBy(symptom: Culprits["symptom"], service: ServiceEvidence): Cul
     !doOthersWork && standsOut(countsOf(worst), countsOf(without(worst)), SECOND_HAND_RATIO);
   const instances = isWorst ? worst : affected;
   const [version, ...more] = new Set(instances.map((one) => one.version));
+  const isAlone = service.instances.filter(({ id }) => id !== "").length === 1;
   const isNarrow = doOthersWork || isWorst;
   const better = without(instances).filter(
     (one) => one.id !== "" && one[symptom].total >= MIN_FAILURES,
@@ -56,6 +59,7 @@ function culpritsBy(symptom: Culprits["symptom"], service: ServiceEvidence): Cul
   return {
     instances,
     symptom,
+    isAlone,
     isNarrow,
     doOthersWork,
     version: (isOfVersion && version) || undefined,

@@ -36,8 +36,8 @@ export function circumstancesText(problem: OwnProblem): string {
   const { onlyCaller, culprits } = problem;
   const isWaiting = culprits?.symptom === "delayed" || culprits?.instances.some(gotNoResponse);
   const doubt =
-    onlyCaller !== undefined && isWaiting
-      ? ` All of these calls come from ${onlyCaller}, so the network from there may be at fault instead.`
+    onlyCaller !== undefined && isWaiting && (culprits?.isNarrow || culprits?.isAlone)
+      ? ` All of these calls come from the machine ${onlyCaller}, so the network between the two machines may be at fault instead.`
       : "";
   return changesText(problem) + doubt;
 }
@@ -54,8 +54,11 @@ export function roughDuration(ms: number): string {
   return formatDuration(Math.max(1, Math.round(ms / unitMs)) * unitMs);
 }
 
-function gotNoResponse({ cause }: InstanceEvidence): boolean {
-  return ["", "timeout", "abandoned", "no connection"].includes(cause);
+function gotNoResponse({ cause, ejection }: InstanceEvidence): boolean {
+  return (
+    ["timeout", "abandoned", "no connection"].includes(cause) ||
+    (cause === "" && ejection !== undefined)
+  );
 }
 
 function culpritsText(culprits: Culprits | undefined): string {
@@ -63,12 +66,12 @@ function culpritsText(culprits: Culprits | undefined): string {
   if (culprits.doOthersWork)
     return ` The problem is limited to ${culpritNames(culprits)}, and the other instances work.`;
   if (culprits.isNarrow) return ` The problem is worst at ${culpritNames(culprits)}.`;
-  const silent = culprits.instances.filter(
-    (one) => one.state === "serving" && one.ejection && gotNoResponse(one),
-  );
-  return silent.length === 0
-    ? ""
-    : ` Callers get no response from ${culpritNames({ ...culprits, instances: silent })}.`;
+  const isSilent =
+    culprits.isAlone &&
+    culprits.instances.every((one) => one.state === "serving" && gotNoResponse(one));
+  return isSilent && culprits.symptom === "failed"
+    ? ` Callers get no response from ${culpritNames(culprits)}.`
+    : "";
 }
 
 function changesText({ resource, deploy }: PrecedingChanges): string {

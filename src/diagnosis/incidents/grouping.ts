@@ -24,6 +24,7 @@ const INCIDENT_RULES: readonly string[] = [
   "instance-unhealthy",
   "lease-overdue",
   "unknown-name-called",
+  "some-requests-fail",
 ];
 
 /** The findings about registrations, which a failing machine can cause, but no failing call. */

@@ -35,11 +35,7 @@ export function attemptSamples(
   countDelayed: (row: RequestCount) => number,
 ): Map<string, AttemptSample> {
   const samples = new Map<string, AttemptSample>();
-  for (const { id, succeeded, failed, cancelled, ejectedBy, retried } of endpoints) {
-    const total = succeeded + failed + cancelled;
-    const cause = retried?.[0] === undefined ? "" : formatRequestResult(retried[0]);
-    samples.set(id, { total, failed, delayed: 0, isEjected: ejectedBy > 0, cause });
-  }
+  for (const endpoint of endpoints) samples.set(endpoint.id, sampleOf(endpoint));
   for (const row of requests) {
     const sample = samples.get(row.endpoint);
     if (sample === undefined || row.outcome === "client_error") continue;
@@ -52,6 +48,14 @@ export function attemptSamples(
     }
   }
   return samples;
+}
+
+function sampleOf(endpoint: EndpointTraffic): AttemptSample {
+  const { succeeded, failed, cancelled, ejectedBy, retried, connections } = endpoint;
+  // An open connection is counted only when it closes, so a second in which it delivers data stands for a success.
+  const total = succeeded + failed + cancelled + (connections?.receivedBytes ? 1 : 0);
+  const cause = retried?.[0] === undefined ? "" : formatRequestResult(retried[0]);
+  return { total, failed, delayed: 0, isEjected: ejectedBy > 0, cause };
 }
 
 export function isBadSample({ failed, delayed, isEjected }: AttemptSample): boolean {

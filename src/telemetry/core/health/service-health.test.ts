@@ -163,3 +163,9 @@ test("a brief fault of a busy operation is no incident", () => {
   }
   expect(health.incidents(121_000).failed).toBeUndefined();
 });
+
+test("five refusals of a rare operation are enough", () => {
+  const health = new ServiceHealth(THRESHOLDS);
+  for (let i = 0; i < 5; i++) callShop(health, 10 * i, { outcome: "refused", cause: "access" });
+  expect(health.incidents(45_000).refused).toMatchObject({ operation: "Pay" });
+});

@@ -35,10 +35,10 @@ export type TrafficIncidents = Readonly<Partial<Record<TrafficSymptom, TrafficIn
 /** The share of requests that is slower than the 99th percentile. */
 const TOLERATED_SLOW_SHARE = 0.01;
 
-/** Limits and long polls routinely affect a part of one operation's requests, so only a majority counts. */
+/** Callers routinely abandon a part of an operation's long polls, so only a majority counts. */
 const TOLERATED_OPERATION_SHARE: Readonly<Record<OperationSymptom, number>> = {
   failed: 0,
-  refused: 0.5,
+  refused: 0,
   abandoned: 0.5,
 };
 

@@ -14,6 +14,9 @@ const MIN_RECOVERY_MS = 5_000;
 /** Good requests that are assumed in addition, so that one bad request does not count as a failure rate of 100 %. */
 const ASSUMED_SUCCESSES = 4;
 
+/** Timeouts end in batches. If no request succeeds between two of them, this much of the pause counts as bad too. */
+const MAX_BRIDGED_SECONDS = 2;
+
 const WEIGHT_HALF_LIFE_MS = 20_000;
 
 /** The latest requests of one part of the traffic. While `bad` is above 0, the counts start at the first bad request. */
@@ -76,7 +79,9 @@ export class StreakCounter {
       [this.#bad, this.#total, this.#badSeconds] = [0, 0, 0];
       this.#firstAtMs = nowMs;
     }
-    if (Math.floor(nowMs / 1_000) > Math.floor(this.#lastAtMs / 1_000)) this.#badSeconds++;
+    const seconds = Math.max(0, Math.floor(nowMs / 1_000) - Math.floor(this.#lastAtMs / 1_000));
+    const isUnbroken = this.#bad > 0 && this.#goodRun === 0;
+    this.#badSeconds += Math.min(seconds, isUnbroken ? MAX_BRIDGED_SECONDS : 1);
     this.#weight = this.#weightAt(nowMs) + bad;
     this.#lastAtMs = Math.max(this.#lastAtMs, nowMs);
     this.#bad += bad;
