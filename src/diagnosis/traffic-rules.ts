@@ -170,7 +170,8 @@ function describe(
   const missing = formatCountOf(incident.missingSuccesses, `more good ${unit}`);
   const recovery = ` This last happened ${roughDuration(sinceLastFailureMs)} ago, and the ${scope ? "operation" : "service"} counts as recovered after ${missing}.`;
   const what = sinceLastFailureMs < EXPLAIN_AFTER_MS ? summary : summary + recovery;
-  return { what, evidence: { share, operation, cause, durationMs, sinceLastFailureMs } };
+  const evidence = { share, operation, cause, durationMs, sinceLastFailureMs };
+  return { what, evidence: scope ? { ...evidence, isOfOperation: true } : evidence };
 }
 
 function rounded(value: number): number {

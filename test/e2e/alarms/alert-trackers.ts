@@ -43,7 +43,10 @@ export async function trackWeirAlarms(
   });
   const { port } = await serveLocally(server);
   const path = join(stage.directory, "alarms.yaml");
-  const waits = ALARM_RULES.map(({ id, forMs }) => [id, { for: `${Math.min(forMs, 4_000)}ms` }]);
+  const waits = ALARM_RULES.filter(({ forMs }) => Number.isFinite(forMs)).map(({ id, forMs }) => [
+    id,
+    { for: `${Math.min(forMs, 4_000)}ms` },
+  ]);
   const rules = {
     ...Object.fromEntries(waits),
     // Allow time for a replica to ask its peers about an agent that has disconnected.

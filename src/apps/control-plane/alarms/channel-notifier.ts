@@ -90,7 +90,7 @@ export class ChannelNotifier {
     const ours = (alarms: readonly Alarm[]) =>
       alarms.filter(({ severity }) => isFor(channel, severity));
     const wanted = byKey(ours(present));
-    const started = ours(found).filter((alarm) => !this.#told.has(alarmKey(alarm)));
+    const started = ours(found).filter((alarm) => this.#isNews(alarm));
     if (this.#sendingSinceMs !== undefined || this.#backoff.failures > 0)
       this.#noteUndelivered(started);
     if (this.#sendingSinceMs !== undefined) {
@@ -105,12 +105,20 @@ export class ChannelNotifier {
     }
     this.#changedAtMs ??= nowMs;
     if (nowMs < Math.max(this.#changedAtMs + groupWaitMs, this.#notBeforeMs)) return;
-    const ongoing = this.alarms.filter((alarm) => wanted.has(alarmKey(alarm)));
+    const news = byKey(started);
+    const ongoing = this.alarms.filter(
+      (alarm) => wanted.has(alarmKey(alarm)) && !news.has(alarmKey(alarm)),
+    );
     const { cluster } = this.#options;
     const whole = { cluster, wallMs: clock.wallMs(), started, resolved, ongoing };
     const notice = fittingPart(whole, channel);
     this.#noteUndelivered(started);
     void this.#send(notice, notice === whole);
+  }
+
+  #isNews(alarm: Alarm): boolean {
+    const told = this.#told.get(alarmKey(alarm));
+    return told === undefined || (told.isOfOperation === true && alarm.isOfOperation !== true);
   }
 
   #noteUndelivered(alarms: readonly Alarm[]): void {

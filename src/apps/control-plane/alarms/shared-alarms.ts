@@ -25,6 +25,7 @@ const alarm = problem.extend({
   severity: z.enum(["error", "warning"]),
   why: z.string(),
   startedAtMs: z.number(),
+  isOfOperation: z.boolean().optional(),
 });
 
 export const alarmsSchema = z.object({

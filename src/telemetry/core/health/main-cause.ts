@@ -48,4 +48,5 @@ export interface TrafficEvidence extends FailureCause {
   /** The period that `share` covers. It ended `sinceLastFailureMs` ago. */
   readonly durationMs: number;
   readonly sinceLastFailureMs: number;
+  readonly isOfOperation?: boolean | undefined;
 }

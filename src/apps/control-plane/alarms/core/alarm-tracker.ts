@@ -4,6 +4,9 @@ import type { AlarmRule } from "./alarm-rule.ts";
 /** How long a problem without an alarm stays tracked while undetected. Statistics fluctuate at low traffic. */
 const PENDING_GAP_MS = 20_000;
 
+/** An alarm does not stand for a problem that began more than this much later, so that an old alarm hides no new outage. */
+const SAME_INCIDENT_MS = 300_000;
+
 /** The most affected services that the text of an alarm names. */
 const MAX_NAMED = 20;
 
@@ -37,6 +40,8 @@ interface Entry {
   alarm: Alarm | undefined;
   /** The entry whose alarm reports this one's incident, so that this one's alarm is not sent. */
   coveredBy?: Entry | undefined;
+  /** When the problem was last limited to one operation. */
+  narrowAtMs?: number;
 }
 
 export interface AlarmTrackerOptions<Facts> {
@@ -71,10 +76,11 @@ export class AlarmTracker<Facts> {
     return [...this.#entries.values()].flatMap(({ alarm }) => alarm ?? []);
   }
 
-  /** The alarms to send: those whose problem was present at the last poll, and one for each incident. */
+  /** The alarms to send: one for each incident of which the last poll found a problem. */
   get found(): Alarm[] {
-    const entries = [...this.#entries.values()].filter(({ coveredBy }) => coveredBy === undefined);
-    return entries.flatMap(({ alarm, seenMs }) => (seenMs < this.#lookedAtMs ? [] : (alarm ?? [])));
+    const present = [...this.#entries.values()].filter(({ seenMs }) => seenMs >= this.#lookedAtMs);
+    const sent = new Set(present.map((entry) => entry.coveredBy ?? entry));
+    return [...sent].flatMap(({ alarm }) => alarm ?? []);
   }
 
   /** All tracked problems with their latest measurements, including those too recent to raise an alarm. */
@@ -132,10 +138,7 @@ export class AlarmTracker<Facts> {
       this.#chooseAlarm(this.#entries.get(key), entries, nowMs, wallMs);
   }
 
-  /**
-   * Lets one alarm stand for an incident. The cause's alarm fires with the first alarm of an effect. An error is never
-   * covered by a warning, which some channels do not receive.
-   */
+  /** Lets one alarm stand for an incident. The cause's alarm fires with the first alarm of an effect. */
   #chooseAlarm(
     cause: Entry | undefined,
     entries: readonly Entry[],
@@ -153,15 +156,14 @@ export class AlarmTracker<Facts> {
     for (const entry of new Set(
       [cause ?? [], firing.sort((a, b) => isSent(b) - isSent(a))].flat(),
     )) {
-      const covers = ({ alarm }: Entry): boolean =>
-        alarm?.severity === "error" || entry.alarm?.severity === "warning";
       // An effect may take a little longer to end than its cause, and is no news until the cause's alarm is resolved.
       const { coveredBy: former } = entry;
       const isEnding =
         former !== undefined &&
         former.seenMs < nowMs &&
         this.#entries.get(alarmKey(former.problem)) === former;
-      entry.coveredBy = sent.find(covers) ?? (isEnding ? former : undefined);
+      entry.coveredBy =
+        sent.find((other) => covers(other.alarm, entry.alarm)) ?? (isEnding ? former : undefined);
       if (entry.coveredBy === undefined) sent.push(entry);
     }
   }
@@ -190,14 +192,18 @@ export class AlarmTracker<Facts> {
     this.#entries.set(key, entry);
     entry.problem = problem;
     entry.seenMs = nowMs;
-    const lastedMs = nowMs - entry.sinceMs;
-    if (entry.alarm === undefined && lastedMs >= this.#forMs(rule))
+    const isNarrow = problem.evidence?.isOfOperation === true;
+    if (isNarrow) entry.narrowAtMs = nowMs;
+    // The alarm about one operation fires again when the whole service has had the problem for the usual time.
+    const hasSpread = entry.alarm?.isOfOperation === true && !isNarrow;
+    const lastedMs = nowMs - ((hasSpread ? entry.narrowAtMs : undefined) ?? entry.sinceMs);
+    if ((entry.alarm === undefined || hasSpread) && lastedMs >= this.#forMs(rule))
       this.#fire(entry, wallMs - lastedMs);
   }
 
   /** @param severity overrides the rule's severity */
   #fire(entry: Entry, startedAtMs: number, severity?: AlarmSeverity): void {
-    const { rule: id, subject, what, fix, affects = [] } = entry.problem;
+    const { rule: id, subject, what, fix, evidence, affects = [] } = entry.problem;
     const rule = this.#rules.get(id);
     if (rule === undefined) return;
     const more = affects.length > MAX_NAMED ? ` and ${affects.length - MAX_NAMED} more` : "";
@@ -211,10 +217,18 @@ export class AlarmTracker<Facts> {
       severity: severity ?? rule.severity,
       why: rule.why,
       startedAtMs: Math.round(startedAtMs),
+      ...(evidence?.isOfOperation && { isOfOperation: true }),
     };
   }
 
   #forMs({ id, forMs }: AlarmRule<Facts>): number {
     return this.#options.settings[id]?.forMs ?? forMs;
   }
+}
+
+/** An error is never covered by a warning, which some channels do not receive. */
+function covers(sent: Alarm | undefined, other: Alarm | undefined): boolean {
+  if (sent === undefined || other === undefined) return false;
+  const isAsSerious = sent.severity === "error" || other.severity === "warning";
+  return isAsSerious && other.startedAtMs - sent.startedAtMs <= SAME_INCIDENT_MS;
 }

@@ -32,6 +32,8 @@ export interface Alarm extends Omit<AlarmProblem, "isMuted" | "evidence" | "caus
   readonly why: string;
   /** When the problem began, in milliseconds since 1970. */
   readonly startedAtMs: number;
+  /** Set if the problem was limited to one operation of the service. */
+  readonly isOfOperation?: boolean | undefined;
 }
 
 export interface AlarmNotice {
