@@ -1,7 +1,7 @@
 /** Follows failures from callers to the services that they call, until it reaches a service whose failures are its own. */
 import type { Streak } from "../../telemetry/core/health/streak.ts";
 import type { CallerEvidence, CallFault } from "../../telemetry/core/health/traffic-breakdown.ts";
-import { beganWithRoute, changesBefore, onsetOf } from "./changes.ts";
+import { beganWithRoute, CHANGE_WINDOW_MS, changesBefore, onsetOf } from "./changes.ts";
 import { NEARLY_ALL, shareOf, staysEjected } from "./comparison.ts";
 import type { ServiceEvidence } from "./evidence.ts";
 
@@ -166,16 +166,24 @@ function dependencyOf(
   return { service, fault, share };
 }
 
-/** One connection carries any number of a caller's queries, so a failing TCP service explains any number of failures. */
+/**
+ * One connection carries any number of a caller's queries, so a failing TCP service explains any number of failures, unless
+ * it had failed long before they began.
+ */
 function blockingFault(
   caller: ServiceEvidence,
-  { isTcp, isDown, incidents, instances }: ServiceEvidence,
+  service: ServiceEvidence,
   { hasConnections, calls: { unanswered } }: CallerEvidence,
 ): CallFault | undefined {
+  const { isTcp, isDown, lastChangeAgoMs = Infinity, incidents, instances } = service;
   if (!isTcp || !hasConnections) return undefined;
   const serving = instances.filter(({ id, state }) => id !== "" && state === "serving");
   const isEjected = serving.length > 0 && serving.every(staysEjected);
-  if (isDown || isEjected || incidents.failed || incidents.broken) return "lost";
+  const failedAgoMs = Math.min(
+    isDown ? lastChangeAgoMs : Infinity,
+    incidents.failed || incidents.broken ? onsetOf(service) : Infinity,
+  );
+  if (isEjected || failedAgoMs <= onsetOf(caller) + CHANGE_WINDOW_MS) return "lost";
   const isSilent =
     unanswered.badSeconds >= UNANSWERED.minSeconds &&
     unanswered.sinceFirstMs <= onsetOf(caller) + UNANSWERED.maxLeadMs;

@@ -31,6 +31,8 @@ export interface ServiceEvidence {
   readonly name: string;
   /** Whether the service has no usable instance, or does not exist. */
   readonly isDown: boolean;
+  /** The time since an instance of the service last changed its state; `undefined` if that is no longer known. */
+  readonly lastChangeAgoMs?: number | undefined;
   readonly hasBrokenRoute: boolean;
   readonly isTcp: boolean;
   readonly incidents: TrafficIncidents;

@@ -58,9 +58,13 @@ export function groupIncidents<Member extends Groupable>(
     const { cause = { subject } } = facts.causes?.services.get(subject) ?? {};
     return MACHINE_EFFECTS.includes(id) && !machines.has(cause.subject) ? { subject } : cause;
   };
+  const subjects = new Set(findings.map(({ subject }) => subject));
   const groups = Map.groupBy(findings, (finding) => {
     const cause = causeOf(finding);
-    return cause === undefined ? finding : `${cause.isRefusal ?? false} ${cause.subject}`;
+    if (cause === undefined) return finding;
+    // A cause can lack a finding, as in a planned outage. One of its victims must not take its place then.
+    const subject = subjects.has(cause.subject) ? cause.subject : finding.subject;
+    return `${cause.isRefusal ?? false} ${subject}`;
   });
   return Array.from(groups.values(), (group) => {
     const rank = (finding: Member): number => {

@@ -85,15 +85,20 @@ export class ModelledMesh {
 
   start(service: string, machine: string, version = "v1"): ModelledInstance {
     const instance = { service, machine, version, id: `${service}-${this.instances.length}` };
+    this.#register(instance);
+    this.instances.push(instance);
+    return instance;
+  }
+
+  /** A repeated registration renews the lease. */
+  #register({ service, id, machine, version }: ModelledInstance): void {
     const address = { kind: "ip", value: machine } as const;
-    const ports = [{ name: "", port: 8_000 + this.instances.length, protocol: "http1" } as const];
+    const port = 8_000 + Number(id.split("-").at(-1));
+    const ports = [{ name: "", port, protocol: "http1" } as const];
     const metadata = new Map([["version", version]]);
-    const { id } = instance;
     this.plane.replica.register(
       aRegisterInput({ service, id, address, ports, metadata, leaseMs: 300_000 }),
     );
-    this.instances.push(instance);
-    return instance;
   }
 
   async run(seconds: number): Promise<void> {
@@ -102,6 +107,7 @@ export class ModelledMesh {
       for (const service of Object.keys(this.#calls))
         for (let i = 0; i < this.perSecond; i++) this.#request(client, service, 1);
       this.#report();
+      if (second % 60 === 0) for (const instance of this.instances) this.#register(instance);
       this.clock.advance(1_000);
       for (let i = 0; i < 3; i++) await null;
     }

@@ -56,12 +56,10 @@ export async function diagnoseMesh(
 }
 
 function asAsked(facts: MeshFacts, question: DiagnosisQuestion): MeshFacts {
-  const { namespace, clientVersion, serverAddress, commandFlags: flags } = question;
+  const { namespace, clientVersion } = question;
   return {
     ...(namespace === "" ? facts : factsOfNamespace(facts, namespace)),
     cliVersion: clientVersion || facts.cliVersion,
-    target:
-      serverAddress === "" ? facts.target : { ...facts.target, address: serverAddress, flags },
   };
 }
 

@@ -13,6 +13,7 @@ import {
 } from "../../../discovery/core/external-view.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import type { RegisteredService } from "../../../registry/core/record.ts";
+import { STANDALONE_CLUSTER_SUMMARY } from "../../../replication/cluster-status.ts";
 import type { MaintenanceRecords } from "../maintenance/maintenance-records.ts";
 import { listMaintenance } from "../maintenance/maintenance-views.ts";
 import type { RegionOverviewSource } from "../regions/region-overview.ts";
@@ -74,7 +75,7 @@ export function collectMeshFacts(
       },
     },
     server,
-    cluster: admin.cluster(),
+    cluster: admin.cluster() ?? STANDALONE_CLUSTER_SUMMARY,
     agents: admin.allAgents(),
     services,
     get externalServices() {

@@ -156,7 +156,7 @@ export class AlarmMonitor {
 
   /** Diagnoses the mesh as it is now, with the same facts, thresholds and causes as the alarms. */
   diagnose(question?: DiagnosisQuestion): Promise<Diagnosis> {
-    const { facts, results } = this.#evaluate();
+    const { facts, results } = this.#evaluate(question);
     const { channels, isSending } = this;
     const alarms = buildAlarmReport({
       problems: this.#tracker.preview(results),
@@ -218,7 +218,11 @@ export class AlarmMonitor {
   }
 
   /** @returns in `results` the problems of the whole mesh, and in `own` those that only this replica can see */
-  #evaluate(): { facts: ReplicaFacts; results: AlarmRuleResults; own: AlarmProblem[] } {
+  #evaluate(question?: DiagnosisQuestion): {
+    facts: ReplicaFacts;
+    results: AlarmRuleResults;
+    own: AlarmProblem[];
+  } {
     const peers = [...this.#heard.values()];
     const heard = peers.flatMap((one) => one.problems);
     const frozen = heard.filter(({ rule }) => rule === "expiry-frozen");
@@ -227,6 +231,11 @@ export class AlarmMonitor {
       frozen.map(({ subject }) => subject),
       peers.flatMap(({ paths }) => paths),
     );
+    // The advice of each rule must address the replica as the asking command does.
+    if (question?.serverAddress)
+      Object.assign(facts, {
+        target: { ...facts.target, address: question.serverAddress, flags: question.commandFlags },
+      });
     const { problems, unjudged } = this.#tracker.judge(facts);
     const own = problems.filter(({ rule }) => OWN_RULES.has(rule));
     return {

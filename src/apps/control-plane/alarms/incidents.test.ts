@@ -75,6 +75,39 @@ test("a dependency that fails now and then does not hide its caller's own outage
   expect(mesh.sent.map(({ subject }) => subject)).toEqual(["stock", "checkout"]);
 });
 
+test("an old alarm about one operation does not hide a later outage", async () => {
+  const { mesh } = await aMesh({ web: ["rates"], rates: [] });
+  mesh.fault = ({ to, operation }) =>
+    to.service === "rates" && operation === "POST /pay" ? SERVER_ERROR : undefined;
+  await mesh.run(420);
+  const before = mesh.sent.length;
+  expect(mesh.sent).toMatchObject([
+    { subject: "rates", what: expect.stringContaining("for POST /pay") },
+  ]);
+  mesh.fault = ({ to }) => (to.service === "rates" ? SERVER_ERROR : undefined);
+  await mesh.run(100);
+  expect(mesh.sent.slice(before)).toContainEqual(
+    expect.objectContaining({
+      subject: "rates",
+      what: expect.not.stringContaining("for POST /pay"),
+    }),
+  );
+});
+
+test("a database that was retired long ago is not blamed for a new problem", async () => {
+  const { mesh } = await aMesh({ cart: [] });
+  const ports = [{ name: "", port: 5_432, protocol: "tcp" } as const];
+  const database = { service: "db", id: "db-1", leaseMs: 300_000, ports };
+  mesh.plane.replica.register(aRegisterInput(database));
+  const endpoints = [{ id: "db-1", connections: { ...NO_CONNECTIONS, open: 2 } }];
+  mesh.plane.traffic.reported(aTrafficReport({ service: "db", source: "default/cart", endpoints }));
+  await mesh.run(720);
+  mesh.fault = () => SERVER_ERROR;
+  await mesh.run(20);
+  const finding = (await mesh.findings()).find(({ subject }) => subject === "cart");
+  expect(finding).toMatchObject({ id: "service-errors", what: expect.not.stringContaining("db") });
+});
+
 test("a dependency within its thresholds is the cause if a caller multiplies its failures", async () => {
   const { mesh } = await aMesh({ web: Array.from({ length: 10 }, () => "rates"), rates: [] });
   let count = 0;

@@ -39,9 +39,19 @@ const MAX_UNUSABLE_INSTANCES = 128;
 const EXPIRED_KEPT_MS = 300_000;
 
 /** The kinds of resource that decide what becomes of a request. */
-const TRAFFIC_KINDS: readonly string[] = ["Route", "Access", "Limits", "Policy", "ExternalService"];
+const TRAFFIC_KINDS: readonly string[] = [
+  "Route",
+  "Access",
+  "NamespaceAccess",
+  "MeshAccess",
+  "Limits",
+  "Policy",
+  "ExternalService",
+];
 
 const REMOVALS: readonly string[] = ["deregistered", "crashed", "expired", "superseded", "evicted"];
+
+const DRAIN_CHANGES: readonly string[] = ["joined", "draining", "undrained"];
 
 const VERSION_LABELS = ["version", "app.kubernetes.io/version", "pod-template-hash"];
 
@@ -129,9 +139,11 @@ export class EvidenceReader {
     const service = this.#plane.replica.registry.services.get(key);
     const name = cliNameOfKey(key);
     const callers = health?.breakdown.callers(nowMs) ?? [];
+    const lastChange = this.#events.get(key)?.find(({ instance }) => instance !== "");
     return {
       name,
       isDown: facts?.measured?.usableCount === 0,
+      lastChangeAgoMs: lastChange && this.#facts.wallMs - lastChange.atMs,
       hasBrokenRoute: brokenRoutes.has(name),
       // A service without instances has no protocol, so its callers' connections decide.
       isTcp: !service?.records.size || service.protocols.tcp > 0 || facts?.protocol === "tcp",
@@ -179,9 +191,15 @@ export class EvidenceReader {
     });
   }
 
+  /** An instance that was drained before it expired is no evidence, because its machine was probably switched off on purpose. */
   #expired(key: ServiceKey): MeshEvent[] {
-    return (this.#events.get(key) ?? []).filter(
-      ({ kind, atMs }) => kind === "expired" && this.#facts.wallMs - atMs <= EXPIRED_KEPT_MS,
+    const events = this.#events.get(key) ?? [];
+    const wasDrained = (id: string): boolean =>
+      events.find(({ instance, kind }) => instance === id && DRAIN_CHANGES.includes(kind))?.kind ===
+      "draining";
+    return events.filter(
+      ({ kind, atMs, instance }) =>
+        kind === "expired" && this.#facts.wallMs - atMs <= EXPIRED_KEPT_MS && !wasDrained(instance),
     );
   }
 

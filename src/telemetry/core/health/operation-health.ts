@@ -138,6 +138,8 @@ export class OperationHealth {
   #noteFailure(operation: Operation, row: RequestCount, nowMs: number): void {
     const symptom = SYMPTOM_OF_OUTCOME[row.outcome];
     if (symptom === undefined || row.operation === "" || row.operation === OTHER_OPERATION) return;
+    // A Route that refuses a path which was never served, such as a retired or guarded one, does what it is meant to do.
+    if (symptom === "refused" && row.cause.startsWith("rule:") && operation.samples === 0) return;
     this.#failuresOf(operation, symptom, nowMs).unjudged.push({
       operation: row.operation,
       cause: row.cause && formatRequestResult(row),

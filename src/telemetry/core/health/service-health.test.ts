@@ -38,6 +38,17 @@ test.each([
   },
 );
 
+test.each([
+  ["never served is no incident", 0, undefined],
+  ["served before is an incident", 1, expect.objectContaining({ operation: "Pay" })],
+])("a Route's refusal of an operation that was %s", (_, servedSeconds, expected) => {
+  const health = new ServiceHealth(THRESHOLDS);
+  const refusal = { outcome: "refused", cause: "rule:gone" } as const;
+  for (let second = 0; second < 20; second++)
+    callShop(health, second, second < servedSeconds ? { outcome: "success", cause: "" } : refusal);
+  expect(health.incidents(20_000).refused).toEqual(expected);
+});
+
 test("a more frequent cause replaces the main cause, but an equally frequent cause does not", () => {
   const health = new ServiceHealth(THRESHOLDS);
   const causes = ["500", "502", "500", "502", "502", "502"].map((cause, second) => {
