@@ -66,14 +66,7 @@ export class ServiceView {
   readonly #changedAt: number[] = [];
   /** The oldest version from which a delta can be computed. */
   #floor = 0;
-  #otherSince:
-    | {
-        readonly id: InstanceId;
-        readonly atVersion: number;
-        readonly canReplace: EndpointFilter | undefined;
-        readonly since: number | undefined;
-      }
-    | undefined;
+  #otherSince: { id: InstanceId; atVersion: number; since: number | undefined } | undefined;
   /** The digest's sum. A typed array wraps at 64 bits automatically and avoids allocating intermediate sums. */
   readonly #hashSum = new BigUint64Array(1);
   /** The digests of earlier versions; absent until the second change. */
@@ -95,20 +88,13 @@ export class ServiceView {
     return { count: this.#endpoints.size, sum: this.#hashSum[0] ?? 0n };
   }
 
-  /**
-   * Returns the version since which agents know a usable endpoint other than `id`; `undefined` if there is none.
-   * @param isAllowed selects the endpoints that agents may call. Default: all.
-   */
-  otherSince(id: InstanceId, isAllowed?: EndpointFilter): number | undefined {
-    const own = this.#endpoints.get(id);
-    // An endpoint that agents may not call has only callers to which the restriction does not apply.
-    const canReplace = own !== undefined && isAllowed?.(own) ? isAllowed : undefined;
+  /** Returns the version since which agents know a usable endpoint other than `id`; `undefined` if there is none. */
+  otherSince(id: InstanceId): number | undefined {
     const known = this.#otherSince;
     // Cached, because every acknowledgement calls this method, usually with no change in between.
-    if (known?.id === id && known.atVersion === this.version && known.canReplace === canReplace)
-      return known.since;
-    const since = this.usableSince((one) => one.id !== id && canReplace?.(one) !== false);
-    this.#otherSince = { id, atVersion: this.version, canReplace, since };
+    if (known?.id === id && known.atVersion === this.version) return known.since;
+    const since = this.usableSince((one) => one.id !== id);
+    this.#otherSince = { id, atVersion: this.version, since };
     return since;
   }
 
