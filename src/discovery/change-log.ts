@@ -28,8 +28,4 @@ export class ChangeLog implements Follower {
     }
     return false;
   }
-
-  agentsOf(): [] {
-    return [];
-  }
 }

@@ -265,7 +265,7 @@ export class Discovery implements RegistryObserver, DiscoveryForFollowers, Repli
   }
 
   agentsOf(service: ServiceKey): ServiceAgent[] {
-    return this.#followers.flatMap((follower) => [...follower.agentsOf(service)]);
+    return this.#followers.flatMap((follower) => [...(follower.agentsOf?.(service) ?? [])]);
   }
 
   /** Called by followers when an agent of the service applies a version, becomes idle, connects or disconnects. */

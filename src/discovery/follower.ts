@@ -20,8 +20,8 @@ export interface Follower {
   completed?(): void;
   /** Called before `completed`, once instances are restored from disk or from peers and can be served. */
   restored?(): void;
-  /** Lists the agents that may call the service. Report their progress with `DiscoveryForFollowers.progressed`. */
-  agentsOf(service: ServiceKey): Iterable<ServiceAgent>;
+  /** Lists the agents that may call the service, if the follower has any. Report their progress with `DiscoveryForFollowers.progressed`. */
+  agentsOf?(service: ServiceKey): Iterable<ServiceAgent>;
 }
 
 export interface DiscoveryForFollowers {

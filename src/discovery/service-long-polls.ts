@@ -5,7 +5,7 @@ import type { DiscoveryForFollowers, Follower } from "./follower.ts";
 /** The key under which requests wait for a change to any service. No real service has this key. */
 const ANY = "" as ServiceKey;
 
-/** Implements long polling: lets requests wait for a service's next version. */
+/** Implements long polling: lets requests wait for a service's next version. `ServedLists` makes drains wait for them. */
 export class ServiceLongPolls implements Follower {
   readonly #discovery: DiscoveryForFollowers;
   readonly #waits = new Map<ServiceKey, Set<() => void>>();
@@ -48,11 +48,6 @@ export class ServiceLongPolls implements Follower {
 
   restored(): void {
     this.completed();
-  }
-
-  /** Returns no agents, because `ServedLists` makes drains wait for polling clients. */
-  agentsOf(): [] {
-    return [];
   }
 
   #follow(): void {

@@ -122,10 +122,6 @@ export class ServedLists implements DrainCondition, Follower {
     return false;
   }
 
-  agentsOf(): [] {
-    return [];
-  }
-
   /** Whether DNS clients use the service. */
   isRecent(view: ServiceView): boolean {
     const history = this.#ofService.get(view)?.get("dns");

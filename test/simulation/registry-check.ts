@@ -39,10 +39,6 @@ export class RegistryCheck implements Follower {
     for (const view of discovery.views()) this.changed(view, view.version);
   }
 
-  agentsOf(): [] {
-    return [];
-  }
-
   changed(view: ServiceView, before: number): boolean {
     const former = this.#listed.get(view.key) ?? new Map<InstanceId, Endpoint>();
     const listed = new Map<InstanceId, Endpoint>();

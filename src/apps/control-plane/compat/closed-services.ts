@@ -50,7 +50,6 @@ export function followClosedServices({
       if (reviewed.get(view) !== view.serviceVersion) review(view);
       return false;
     },
-    agentsOf: () => [],
   });
   return repeatEvery(clock, CHECK_MODE_MS, () => {
     if (mode === meshMode()) return;

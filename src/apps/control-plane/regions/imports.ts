@@ -81,7 +81,6 @@ export class Imports implements ServiceOverlay {
   listen(listener: OverlayListener): void {
     this.published.follow({
       changed: (...change) => listener.changed(...change),
-      agentsOf: () => [],
     });
     this.onChange(() => listener.moved((key) => splitImportKey(key) !== undefined));
   }

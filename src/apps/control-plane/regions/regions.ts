@@ -120,9 +120,6 @@ export class Regions implements RegionExports, Follower {
   }
 
   /** Drains never wait for another region. The instance's own agent reports the foreign requests. */
-  agentsOf(): never[] {
-    return [];
-  }
 
   #rememberPorts(view: ServiceView): void {
     const { clock, discovery } = this.#options;

@@ -36,7 +36,7 @@ export interface OwnAgentsOptions {
   readonly replicaId: string;
   readonly watches: WatchSessions;
   readonly knowledge: ReplicaKnowledge;
-  readonly xds: Pick<Follower, "agentsOf"> & { readonly size: number };
+  readonly xds: Required<Pick<Follower, "agentsOf">> & { readonly size: number };
 }
 
 /** Polls this replica's agents once, and reports unobservable agents as gaps. */
