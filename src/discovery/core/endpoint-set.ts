@@ -56,7 +56,7 @@ export class EndpointSet {
   readonly #retired: RetiredRegistrations;
   #digest: EndpointSetDigest = EMPTY_DIGEST;
   #cursor: { readonly epoch: number; readonly version: number } | undefined;
-  readonly #chunks = new SnapshotChunks(MAX_ENDPOINTS);
+  readonly #chunks = new SnapshotChunks();
   #mismatchCount = 0;
   #heldCount = 0;
   /** Created on demand, because an agent has thousands of sets. */
@@ -182,7 +182,8 @@ export class EndpointSet {
         if (collected === undefined) return "out-of-step";
         if (!update.isLastChunk) return "collected";
         this.#chunks.forget();
-        this.#replace(collected, update, effects);
+        this.#unlistExcept(new Set(collected.upserts.map(({ id }) => id)));
+        this.#merge(collected, update, effects);
         break;
       }
       case "absent":
@@ -195,11 +196,6 @@ export class EndpointSet {
     this.#cursor = { epoch, version: update.version };
     this.#verify(update);
     return "applied";
-  }
-
-  #replace(collected: CollectedSnapshot, freshness: Freshness, effects: Effects): void {
-    this.#unlistExcept(new Set(collected.upserts.map(({ id }) => id)));
-    this.#merge(collected, freshness, effects);
   }
 
   /** Applies upserts and removals. Explicit removals have a known reason, so they apply even from an unsettled server. */
@@ -460,11 +456,6 @@ function newestOf(former: Endpoint | undefined, endpoint: Endpoint): Endpoint {
     : { ...endpoint, operatorRevision };
 }
 
-export interface CollectedSnapshot {
-  readonly upserts: readonly Endpoint[];
-  readonly removals: readonly EndpointRemoval[];
-}
-
 interface Collecting {
   readonly version: number;
   nextChunk: number;
@@ -473,19 +464,14 @@ interface Collecting {
 }
 
 class SnapshotChunks {
-  readonly #maxEndpoints: number;
   #collecting: Collecting | undefined;
-
-  constructor(maxEndpoints: number) {
-    this.#maxEndpoints = maxEndpoints;
-  }
 
   forget(): void {
     this.#collecting = undefined;
   }
 
   /** @returns `undefined` when an earlier chunk is missing, or the limit is exceeded */
-  add(update: EndpointsUpdate): CollectedSnapshot | undefined {
+  add(update: EndpointsUpdate): Collecting | undefined {
     if (update.chunk === 0) {
       this.#collecting = { version: update.version, nextChunk: 0, upserts: [], removals: [] };
     }
@@ -493,7 +479,7 @@ class SnapshotChunks {
     if (collecting?.version !== update.version || collecting.nextChunk !== update.chunk) {
       return undefined;
     }
-    if (collecting.upserts.length + update.upserts.length > this.#maxEndpoints) {
+    if (collecting.upserts.length + update.upserts.length > MAX_ENDPOINTS) {
       this.#collecting = undefined;
       return undefined;
     }
