@@ -1,4 +1,5 @@
 /** The lists of the readers that a replica serves through the ports of other registries. */
+
 import type { Endpoint } from "../shared/core/endpoint.ts";
 import type { InstanceId } from "../shared/core/names.ts";
 import { endpointListOf } from "./core/endpoint-list.ts";
@@ -6,7 +7,7 @@ import { CACHING_READERS, canCall, type ReaderKind } from "./core/list-readers.t
 import { type ReaderPlace, UNKNOWN_PLACE } from "./core/reader-places.ts";
 import type { ServiceView } from "./core/service-view.ts";
 import { withPortlessWeight } from "./core/weighted-endpoint.ts";
-import { newestVersion } from "./service-long-polls.ts";
+import { oncePerVersion } from "./version-cache.ts";
 import { compiledRulesOf } from "./view-rules.ts";
 
 export interface Reader {
@@ -21,16 +22,12 @@ export interface ReaderList {
   readonly hasActive: boolean;
 }
 
-const lists = new WeakMap<ServiceView, { version: number; byReader: Map<string, ReaderList> }>();
+const listsOf = oncePerVersion(() => new Map<string, ReaderList>());
 
 /** Returns a reader's list of a whole service. It is built once for each version. */
 export function listFor(reader: Reader, view: ServiceView): ReaderList {
-  const version = newestVersion(view);
-  const known = lists.get(view);
-  const byReader = known?.version === version ? known.byReader : new Map<string, ReaderList>();
-  if (byReader !== known?.byReader) lists.set(view, { version, byReader });
   const key = `${reader.kind} ${reader.place?.name} ${reader.hasIdentity}`;
-  return byReader.getOrInsertComputed(key, () => listAmong(reader, view, view.endpoints()));
+  return listsOf(view).getOrInsertComputed(key, () => listAmong(reader, view, view.endpoints()));
 }
 
 /** Returns a reader's list of some of a service's endpoints. See `endpointListOf` for `isSelection`. */

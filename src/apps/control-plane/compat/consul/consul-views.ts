@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { isIPv4, isIPv6 } from "node:net";
-import type { ServiceView } from "../../../../discovery/core/service-view.ts";
 import { withRegisteredWeight } from "../../../../discovery/core/weighted-endpoint.ts";
+import { oncePerVersion } from "../../../../discovery/version-cache.ts";
 import {
   CONSUL_CHECKS_KEY,
   CONSUL_ID_KEY,
@@ -49,11 +49,6 @@ function machineCheck({ status, output }: CheckResult = UNCHECKED_MACHINE): Chec
   };
 }
 
-const units = new WeakMap<
-  ServiceView,
-  { readonly version: number; readonly unit: number | undefined }
->();
-
 /**
  * Converts any instance to Consul's format, whichever API registered it.
  * @param isWeighed includes the effective weights, which requires reading all of the service's endpoints
@@ -81,19 +76,15 @@ export function withConsulWeight(instance: ConsulInstanceView, weight: number): 
  * Returns the divisor that converts a service's weights to Consul weights. The divisor is the default weight if all
  * weights are multiples of it, and otherwise 1. Returns `undefined` if all weights came unchanged from Consul clients.
  */
-function weightUnit(view: ServiceView): number | undefined {
-  const known = units.get(view);
-  if (known?.version === view.version) return known.unit;
+const weightUnit = oncePerVersion((view): number | undefined => {
   const endpoints = view.endpoints();
   const isAsGiven = endpoints.every(
     (one) => one.native?.startsWith(CONSUL_NATIVE_PREFIX) && withRegisteredWeight(one) === one,
   );
   const isWhole = endpoints.every(({ weight }) => weight % DEFAULT_WEIGHT === 0);
   const step = isWhole ? DEFAULT_WEIGHT : 1;
-  const unit = isAsGiven ? undefined : step;
-  units.set(view, { version: view.version, unit });
-  return unit;
-}
+  return isAsGiven ? undefined : step;
+});
 
 export function hostOfInstance({ kind, value }: Endpoint["address"]): string {
   return kind === "unix" ? "localhost" : value;

@@ -2,6 +2,7 @@ import { isIP } from "node:net";
 import type { RegistryService } from "../../../../../api/registry-service.ts";
 import type { ReaderPlace } from "../../../../../discovery/core/reader-places.ts";
 import type { ServiceView } from "../../../../../discovery/core/service-view.ts";
+import { oncePerVersion } from "../../../../../discovery/version-cache.ts";
 import { compiledRulesOf } from "../../../../../discovery/view-rules.ts";
 import { CONSUL_SERVER_PORT } from "../../../../../shared/core/consul-names.ts";
 import type { EventCounter } from "../../../../../shared/core/event-counter.ts";
@@ -47,17 +48,12 @@ const SERVERS = "default/consul";
 /** The number of cached lists for one service. Clients can ask for any tag. */
 const MAX_CACHED_TAGS = 64;
 
-interface Listed {
-  readonly version: number;
-  readonly byTag: Map<string, readonly DnsEndpoint[]>;
-}
-
 export class DnsResponder {
   readonly #registry: DnsRegistry;
   readonly #answers: EventCounter<DnsResponseCode>;
   readonly #datacenter: OwnDatacenter;
   readonly #replicas: ListReplicas;
-  readonly #listed = new WeakMap<ServiceView, Listed>();
+  readonly #listsOf = oncePerVersion(() => new Map<string, readonly DnsEndpoint[]>());
 
   constructor(
     registry: DnsRegistry,
@@ -126,13 +122,7 @@ export class DnsResponder {
   }
 
   #listOf(view: ServiceView, tag: string, place: ReaderPlace): readonly DnsEndpoint[] {
-    let listed = this.#listed.get(view);
-    const version = Math.max(view.version, view.serviceVersion);
-    if (listed?.version !== version) {
-      listed = { version, byTag: new Map() };
-      this.#listed.set(view, listed);
-    }
-    const { byTag } = listed;
+    const byTag = this.#listsOf(view);
     if (byTag.size > MAX_CACHED_TAGS) byTag.clear();
     const key = `${place.name} ${tag}`;
     return byTag.getOrInsertComputed(key, () =>
