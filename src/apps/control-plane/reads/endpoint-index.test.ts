@@ -93,11 +93,7 @@ test("buildJsonArray yields to the event loop while it writes a long list", asyn
   setImmediate(() => {
     writtenAtTurn = written;
   });
-  const bytes = await buildJsonArray(
-    items,
-    (item) => (++written > 0 ? [item] : []),
-    new EventLoopPacer(),
-  );
+  const bytes = await buildJsonArray(items, (item) => (++written > 0 ? [item] : []));
   expect(JSON.parse(String(bytes))).toEqual(items);
   expect(writtenAtTurn).toBe(500);
 });

@@ -1,4 +1,4 @@
-import type { EventLoopPacer } from "./event-loop-pacer.ts";
+import { EventLoopPacer } from "./event-loop-pacer.ts";
 
 const PIECE_CHARACTERS = 64 * 1_024;
 
@@ -44,36 +44,24 @@ export class LargeTextBuilder {
 export function buildJsonArray<Item>(
   items: Iterable<Item>,
   membersOf: (item: Item) => readonly unknown[],
-  pace: EventLoopPacer,
 ): Promise<Buffer> {
-  return joined(
-    "[]",
-    items,
-    (item) => membersOf(item).map((member) => JSON.stringify(member)),
-    pace,
-  );
+  return joined("[]", items, (item) => membersOf(item).map((member) => JSON.stringify(member)));
 }
 
-/** Does not block the event loop. @param pairsOf returns an item's entries; keys must be unique */
-export function buildJsonObject<Item>(
-  items: Iterable<Item>,
-  pairsOf: (item: Item) => readonly (readonly [string, unknown])[],
-  pace: EventLoopPacer,
+/** Does not block the event loop. The keys must be unique. */
+export function buildJsonObject(
+  keys: Iterable<string>,
+  valueAt: (key: string) => unknown,
 ): Promise<Buffer> {
-  return joined(
-    "{}",
-    items,
-    (item) => pairsOf(item).map((pair) => pair.map((part) => JSON.stringify(part)).join(":")),
-    pace,
-  );
+  return joined("{}", keys, (key) => [`${JSON.stringify(key)}:${JSON.stringify(valueAt(key))}`]);
 }
 
 async function joined<Item>(
   brackets: string,
   items: Iterable<Item>,
   textsOf: (item: Item) => readonly string[],
-  pace: EventLoopPacer,
 ): Promise<Buffer> {
+  const pace = new EventLoopPacer();
   const text = new LargeTextBuilder();
   await pace.each(items, (item) => {
     for (const one of textsOf(item)) text.add(`${text.isEmpty ? brackets.charAt(0) : ","}${one}`);

@@ -70,11 +70,8 @@ export function agentQueryRoutes(
           add({ record, registration }),
         );
         await pace.each(agent.ofMachine(sender), add);
-        return buildJsonObject(
-          await pace.sorted([...byId], ([a], [b]) => a < b),
-          (pair) => [pair],
-          pace,
-        );
+        const ids = await pace.sorted([...byId.keys()], (a, b) => a < b);
+        return buildJsonObject(ids, (id) => byId.get(id));
       };
       return answers.answer(request, `${sender.origin.address} ${selection.key}`, {
         since: answers.ofAll(make),

@@ -100,10 +100,8 @@ export class ServiceTagsResponse {
 
   /** Serializes names and tags in sorted order, so that every replica returns the same body. */
   json(): Promise<Buffer> {
-    return buildJsonObject(
-      [...this.#all.keys()].sort(),
-      (name) => [[name, [...(this.#all.get(name) ?? [])].sort()]],
-      new EventLoopPacer(),
+    return buildJsonObject([...this.#all.keys()].sort(), (name) =>
+      [...(this.#all.get(name) ?? [])].sort(),
     );
   }
 }

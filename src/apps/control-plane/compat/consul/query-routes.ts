@@ -88,11 +88,7 @@ export function queryRoutes(
             )
           : found;
         const all = [...(name === "consul" ? servers() : []), ...listed];
-        return buildJsonArray(
-          all,
-          (one) => entries("view" in one ? toListedInstance(one) : one),
-          new EventLoopPacer(),
-        );
+        return buildJsonArray(all, (one) => entries("view" in one ? toListedInstance(one) : one));
       };
       const answer = () =>
         answers.answer(
@@ -218,11 +214,7 @@ function nodes(lists: CatalogIndexes, selection: QueryFilters): List {
   const entries = selection.entries((instance) => instance.node);
   return async (catalog) => {
     const [all, nodeOf] = await lists.nodes(catalog);
-    return buildJsonArray(
-      all,
-      (name) => entries({ ...SAMPLE_INSTANCE_VIEW, node: nodeOf(name) }),
-      new EventLoopPacer(),
-    );
+    return buildJsonArray(all, (name) => entries({ ...SAMPLE_INSTANCE_VIEW, node: nodeOf(name) }));
   };
 }
 
@@ -260,6 +252,6 @@ function checks(
           (status === "any" || Status === status) &&
           (ServiceID !== "" || isNew(`${CheckID} ${Node}`)),
       );
-    return buildJsonArray(await find(catalog), entriesOf, new EventLoopPacer());
+    return buildJsonArray(await find(catalog), entriesOf);
   };
 }
