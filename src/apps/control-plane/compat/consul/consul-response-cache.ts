@@ -58,14 +58,10 @@ export class ConsulResponseCache {
 
   #of(name: string, source: ResponseSource): CachedResponse {
     const known = this.#answers.get(name);
-    if (known !== undefined) {
-      // Reinserts the entry to mark it as most recently used.
-      this.#answers.delete(name);
-      this.#answers.set(name, known);
-      return known;
-    }
-    if (this.#answers.size >= MAX_ANSWERS) this.#dropOldest();
-    const answer = new CachedResponse(this.#clock, source);
+    if (known === undefined && this.#answers.size >= MAX_ANSWERS) this.#dropOldest();
+    const answer = known ?? new CachedResponse(this.#clock, source);
+    // Reinserts the entry to mark it as most recently used.
+    this.#answers.delete(name);
     this.#answers.set(name, answer);
     return answer;
   }

@@ -8,7 +8,6 @@ import {
   consulNameToServiceKeys,
 } from "../../../../shared/core/consul-names.ts";
 import { hostOf, joinHostPort } from "../../../../shared/core/host-port.ts";
-import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
 import { hasMeshCertificate } from "../../../../shared/listener/authorizer.ts";
 import { iterateServiceEndpoints, type ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
 import { EventLoopPacer } from "../../reads/event-loop-pacer.ts";
@@ -99,14 +98,9 @@ export function queryRoutes(
           },
         );
       if (!isCaller) return answer();
-      return whileReading(
-        readingServices(
-          registry,
-          readerOf(request),
-          consulNameToServiceKeys(name, callerNamespace(request.caller)),
-        ),
-        answer,
-      );
+      const keys = consulNameToServiceKeys(name, callerNamespace(request.caller));
+      const end = readingServices(registry, readerOf(request), keys);
+      return Promise.try(answer).finally(end);
     };
   const ofAll =
     (
@@ -143,7 +137,7 @@ export function queryRoutes(
     "GET catalog/node-services/": ofAll((lists, selection, name) =>
       node(lists, selection, name, false),
     ),
-    "GET catalog/datacenters": (request) => answers.constant(request, [options.datacenter.name]),
+    "GET catalog/datacenters": constant([options.datacenter.name]),
     "GET catalog/service/": ofService(toCatalogEntry),
     "GET health/service/": ofService(toHealthEntry),
     "GET health/checks/": ofService(serviceCheckEntries),
@@ -154,10 +148,8 @@ export function queryRoutes(
       // Fabio waits on this list, and reads its services again only after a change.
       const isWatched = status === "any" || status === "passing";
       if (!isWatched || registry.isPassive(readerOf(request))) return ofStatus()(request, status);
-      return whileReading(
-        registry.reading(readerOf(request), callerNamespace(request.caller)),
-        async () => ofStatus(listReaderOf(request))(request, status),
-      );
+      const end = registry.reading(readerOf(request), callerNamespace(request.caller));
+      return Promise.try(ofStatus(listReaderOf(request)), request, status).finally(end);
     },
     "GET status/leader": constant(leader),
     "GET status/peers": constant([leader]),
@@ -176,17 +168,6 @@ function readerOf(request: RegistryHttpRequest): ListReader {
 
 function isScraper({ query, path }: RegistryHttpRequest): boolean {
   return path[1] === "health" && SCRAPER_WAITS.has(query.get("wait")) && !query.has("passing");
-}
-
-async function whileReading(
-  end: () => void,
-  answer: () => Promise<HttpAnswer>,
-): Promise<HttpAnswer> {
-  try {
-    return await answer();
-  } finally {
-    end();
-  }
 }
 
 function names(
