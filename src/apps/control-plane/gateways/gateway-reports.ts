@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { GatewayCertificateFacts } from "../../../diagnosis/facts.ts";
 import type { ReplicaKnowledge } from "../../../discovery/core/replica-knowledge.ts";
+import { parseRequest } from "../../../shared/config/parse-request.ts";
 import {
   GATEWAY_REPORT_LIMITS,
   GATEWAY_REPORT_TTL_MS,
@@ -11,7 +12,6 @@ import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { isInstanceId, isName } from "../../../shared/core/names.ts";
 import { parseSpiffeId } from "../../../shared/core/spiffe-id.ts";
 import { printableAscii } from "../../../shared/core/text.ts";
-import { invalidArgument } from "../../../shared/core/violations.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { BroadcastTopic, type TopicPeers } from "../topic.ts";
 
@@ -64,11 +64,7 @@ export interface GatewayReportsOptions {
 
 /** @throws MeshError INVALID_ARGUMENT */
 export function validateReport(report: GatewayReport): GatewayReport {
-  const { data, error } = reportSchema.safeParse(report);
-  if (error === undefined) return data;
-  throw invalidArgument(
-    error.issues.map(({ path, message }) => ({ field: path.join("."), description: message })),
-  );
+  return parseRequest(reportSchema, report);
 }
 
 /** The latest report of each gateway at any replica. */

@@ -8,7 +8,7 @@ import {
   consulNameToServiceKeys,
   hasNonAsciiCharacters,
 } from "../../../../shared/core/consul-names.ts";
-import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { ignoreMeshError, MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { ServiceKey } from "../../../../shared/core/names.ts";
 import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
@@ -127,11 +127,11 @@ export class ConsulAgent {
       // Saves the repeated registration, because an unreachable replica may have deregistered the service.
       await this.#options.records.save(former.record).catch(() => undefined);
     }
+    // The registration is valid, although it cannot end an operator's maintenance.
     if (isWhole && registration.maintenance !== undefined)
-      await this.setMaintenance(sender, definition.id, undefined).catch((error: unknown) => {
-        // The registration is valid, although it cannot end an operator's maintenance.
-        if (!(error instanceof MeshError) || error.code !== "INVALID_ARGUMENT") throw error;
-      });
+      await this.setMaintenance(sender, definition.id, undefined).catch(
+        ignoreMeshError("INVALID_ARGUMENT"),
+      );
     if (
       former !== undefined &&
       !former.record.isGone &&

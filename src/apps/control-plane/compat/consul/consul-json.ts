@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { parseRequest } from "../../../../shared/config/parse-request.ts";
 import { checkJsonLimits } from "../../../../shared/core/json-limits.ts";
 import { errorMessage } from "../../../../shared/core/mesh-error.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
@@ -30,14 +31,7 @@ export function objectSchema<Shape extends z.core.$ZodLooseShape>(shape: Shape) 
  * @throws MeshError INVALID_ARGUMENT that names the invalid fields
  */
 export function parseJsonBody<T>(schema: z.ZodType<T>, body: string): T {
-  const result = schema.safeParse(parsed(body));
-  if (result.success) return result.data;
-  throw invalidArgument(
-    result.error.issues.map(({ path, message }) => ({
-      field: path.length === 0 ? "body" : path.join("."),
-      description: message,
-    })),
-  );
+  return parseRequest(schema, parsed(body), "body");
 }
 
 function parsed(body: string): unknown {

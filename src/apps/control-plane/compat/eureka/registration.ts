@@ -2,6 +2,7 @@ import { isIP } from "node:net";
 import { z } from "zod";
 import type { RegistryService } from "../../../../api/registry-service.ts";
 import type { RegisterInput } from "../../../../registry/core/admission.ts";
+import { parseRequest } from "../../../../shared/config/parse-request.ts";
 import { encodeEurekaMetadata } from "../../../../shared/core/eureka-metadata.ts";
 import { addMetadataWithinLimits } from "../../../../shared/core/fitting-metadata.ts";
 import {
@@ -117,11 +118,7 @@ function fieldsIn(body: string): EurekaFields {
     const description = 'is not JSON; send {"instance": {...}}, as clients do by default';
     throw invalidArgument([{ field: "body", description }]);
   }
-  const { data, error } = bodySchema.safeParse(sent);
-  if (data !== undefined) return data.instance;
-  throw invalidArgument(
-    error.issues.map(({ path, message }) => ({ field: path.join("."), description: message })),
-  );
+  return parseRequest(bodySchema, sent).instance;
 }
 
 function isIp(text: string): boolean {

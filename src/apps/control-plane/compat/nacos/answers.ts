@@ -1,6 +1,7 @@
 import type { z } from "zod";
 import type { RegistryService } from "../../../../api/registry-service.ts";
 import { notSyncedError } from "../../../../registry/find-record.ts";
+import { parseRequest } from "../../../../shared/config/parse-request.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import { decodeNativeField, groupPrefixOf, serviceForNacosName, toWeirNamespace } from "./names.ts";
@@ -9,7 +10,6 @@ import {
   batchRequest,
   instanceRequest,
   listRequest,
-  parseNacosRequest,
   queryRequest,
   subscribeRequest,
 } from "./requests.ts";
@@ -42,7 +42,7 @@ export const NACOS_REQUEST_HANDLERS: ReadonlyMap<string, Answer> = new Map<strin
     {
       type: "ServiceListResponse",
       nothing: { count: 0, serviceNames: [] },
-      answer: (client, body) => listServiceNames(client, parseNacosRequest(listRequest, body)),
+      answer: (client, body) => listServiceNames(client, parseRequest(listRequest, body)),
     },
   ],
 ]);
@@ -51,7 +51,7 @@ async function changeInstance(
   { registry, registrations }: NacosClient,
   body: unknown,
 ): Promise<object> {
-  const { type, instance, ...name } = parseNacosRequest(instanceRequest, body);
+  const { type, instance, ...name } = parseRequest(instanceRequest, body);
   const isKnown = type === "registerInstance" || type === "deregisterInstance";
   if (!isKnown) {
     const description = "is neither registerInstance nor deregisterInstance";
@@ -69,20 +69,20 @@ async function changeInstances(
   { registry, registrations }: NacosClient,
   body: unknown,
 ): Promise<object> {
-  const { instances, ...name } = parseNacosRequest(batchRequest, body);
+  const { instances, ...name } = parseRequest(batchRequest, body);
   await registrations.publish(serviceForNacosName(registry, name), name, instances);
   return { type: "batchRegisterInstance" };
 }
 
 async function subscribe({ subscriptions }: NacosClient, body: unknown): Promise<object> {
-  const { subscribe, ...wanted } = parseNacosRequest(subscribeRequest, body);
+  const { subscribe, ...wanted } = parseRequest(subscribeRequest, body);
   if (subscribe) return { serviceInfo: await subscriptions.subscribe(wanted) };
   subscriptions.unsubscribe(wanted);
   return {};
 }
 
 async function query({ subscriptions }: NacosClient, body: unknown): Promise<object> {
-  const { cluster, healthyOnly, ...name } = parseNacosRequest(queryRequest, body);
+  const { cluster, healthyOnly, ...name } = parseRequest(queryRequest, body);
   const wanted = { ...name, clusters: cluster, isHealthyOnly: healthyOnly };
   return { serviceInfo: await subscriptions.query(wanted) };
 }

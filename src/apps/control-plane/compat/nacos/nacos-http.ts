@@ -1,8 +1,9 @@
 import type { RegistryService } from "../../../../api/registry-service.ts";
 import type { ListReader } from "../../../../drains/list-reader.ts";
 import type { LeaseKey } from "../../../../registry/core/registry.ts";
+import { parseRequest } from "../../../../shared/config/parse-request.ts";
 import { checkJsonLimits } from "../../../../shared/core/json-limits.ts";
-import { MeshError } from "../../../../shared/core/mesh-error.ts";
+import { ignoreMeshError } from "../../../../shared/core/mesh-error.ts";
 import type { RegistrationId } from "../../../../shared/core/names.ts";
 import { parseJsonOrUndefined } from "../../../../shared/core/parse-json.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
@@ -20,7 +21,7 @@ import {
   nacosServiceCandidates,
   serviceForNacosName,
 } from "./names.ts";
-import { instanceRequest, listRequest, type NacosInstance, parseNacosRequest } from "./requests.ts";
+import { instanceRequest, listRequest, type NacosInstance } from "./requests.ts";
 
 /** The heartbeat interval: a third of the lease, as in Nacos. */
 const BEAT_MS = 5_000;
@@ -93,9 +94,7 @@ function register({ registry, caller, name }: Call, instance: NacosInstance): Ht
 
 async function deregister(call: Call): Promise<HttpAnswer> {
   const lease = leaseOf(call, instanceIn(call));
-  await call.registry.deregister(call.caller, lease).catch((error: unknown) => {
-    if (!(error instanceof MeshError) || error.code !== "INSTANCE_NOT_FOUND") throw error;
-  });
+  await call.registry.deregister(call.caller, lease).catch(ignoreMeshError("INSTANCE_NOT_FOUND"));
   return OK;
 }
 
@@ -147,7 +146,7 @@ function services({
   name,
   parameters: { pageNo = "1", pageSize = "10" },
 }: Call): HttpAnswer {
-  const page = parseNacosRequest(listRequest, {
+  const page = parseRequest(listRequest, {
     ...name,
     pageNo: Number(pageNo),
     pageSize: Number(pageSize),
@@ -195,7 +194,7 @@ function instanceIn(call: Call): NacosInstance {
 }
 
 function parsed(instance: object): NacosInstance {
-  return parseNacosRequest(instanceRequest, { type: "", instance }).instance;
+  return parseRequest(instanceRequest, { type: "", instance }).instance;
 }
 
 function jsonIn({ parameters }: Call, field: string): unknown {

@@ -1,8 +1,6 @@
 import { z } from "zod";
 import { checkBatchLimit } from "../../../../shared/core/batch-limit.ts";
 import { jsonText } from "../../../../shared/core/json-limits.ts";
-import type { MeshError } from "../../../../shared/core/mesh-error.ts";
-import { invalidArgument } from "../../../../shared/core/violations.ts";
 import { DEFAULT_GROUP } from "./names.ts";
 
 /** Applies a default for a missing or null field, because Java clients send null for unset fields. */
@@ -64,19 +62,3 @@ export const listRequest = z.object({
   pageNo: or(z.number(), 1),
   pageSize: or(z.number(), 10),
 });
-
-/** @throws MeshError INVALID_ARGUMENT that names the fields */
-export function parseNacosRequest<Schema extends z.ZodType>(
-  schema: Schema,
-  body: unknown,
-): z.output<Schema> {
-  const { data, error } = schema.safeParse(body);
-  if (error === undefined) return data;
-  throw refusal(error);
-}
-
-function refusal({ issues }: z.ZodError): MeshError {
-  return invalidArgument(
-    issues.map(({ path, message }) => ({ field: path.join("."), description: message })),
-  );
-}
