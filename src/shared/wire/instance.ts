@@ -96,7 +96,11 @@ export function instanceFromWire(
       { field: path, description: "is missing; set the instance to register" },
     ]);
   }
-  const instance = claimedInstance(message);
+  return validInstance(claimedInstance(message), path);
+}
+
+/** @throws MeshError INVALID_ARGUMENT that lists every violation. */
+export function validInstance(instance: Instance, path: string): ValidInstance {
   const violations = instanceViolations(instance, path, isIp);
   if (violations !== undefined) throw invalidArgument(violations);
   return instance as ValidInstance;

@@ -1,4 +1,3 @@
-import { isIP } from "node:net";
 import { z } from "zod";
 import type { RegistryService } from "../../../../api/registry-service.ts";
 import type { RegisterInput } from "../../../../registry/core/admission.ts";
@@ -18,13 +17,13 @@ import { type RegistrationId, splitServiceKey } from "../../../../shared/core/na
 import { checkAddress } from "../../../../shared/core/validate-address.ts";
 import {
   checkLocality,
-  instanceViolations,
   MAX_LEASE_MS,
   MIN_LEASE_MS,
   type ValidInstance,
 } from "../../../../shared/core/validate-instance.ts";
 import { checkMetadata } from "../../../../shared/core/validate-metadata.ts";
 import { invalidArgument } from "../../../../shared/core/violations.ts";
+import { isIp, validInstance } from "../../../../shared/wire/instance.ts";
 import { defaultEurekaFields, SECURE_PORT } from "./entry.ts";
 import { type EurekaFields, eurekaFieldsSchema } from "./fields.ts";
 import { nonDefaultEurekaFields } from "./kept-fields.ts";
@@ -96,9 +95,7 @@ export function parseEurekaRegistration(
     generation: 0,
     leaseMs: Math.min(Math.max(leaseMs, MIN_LEASE_MS), MAX_LEASE_MS),
   };
-  const violations = instanceViolations(instance, "instance", isIp);
-  if (violations !== undefined) throw invalidArgument(violations);
-  return { instance: instance as ValidInstance, defaults: undefined };
+  return { instance: validInstance(instance, "instance"), defaults: undefined };
 }
 
 /** Source: com.netflix.appinfo.InstanceInfo.getId. */
@@ -119,10 +116,6 @@ function fieldsIn(body: string): EurekaFields {
     throw invalidArgument([{ field: "body", description }]);
   }
   return parseRequest(bodySchema, sent).instance;
-}
-
-function isIp(text: string): boolean {
-  return isIP(text) !== 0;
 }
 
 /** Returns the host name, to which Eureka clients connect, or `ipAddr` if the host name is invalid. */

@@ -21,11 +21,9 @@ import {
 import {
   checkLocality,
   DEFAULT_LEASE_MS,
-  instanceViolations,
   MAX_WEIGHT,
-  type ValidInstance,
 } from "../../../../shared/core/validate-instance.ts";
-import { invalidArgument } from "../../../../shared/core/violations.ts";
+import { validInstance } from "../../../../shared/wire/instance.ts";
 import { EventLoopPacer } from "../../reads/event-loop-pacer.ts";
 import type { CandidateServiceViews } from "../named-services.ts";
 import {
@@ -90,9 +88,7 @@ export function registrationOf(
     generation: 0,
     leaseMs: DEFAULT_LEASE_MS,
   };
-  const violations = instanceViolations(instance, "instance", (text) => isIP(text) !== 0);
-  if (violations !== undefined) throw invalidArgument(violations);
-  return { instance: instance as ValidInstance, defaults: undefined };
+  return { instance: validInstance(instance, "instance"), defaults: undefined };
 }
 
 export interface NacosServiceQuery extends NacosName {
