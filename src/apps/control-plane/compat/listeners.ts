@@ -8,9 +8,9 @@ import {
 } from "../../../shared/core/compat-listeners.ts";
 import type { EventCounter } from "../../../shared/core/event-counter.ts";
 import type { DnsResponseCode } from "../../../shared/dns/core/dns-message.ts";
+import { listenForDns } from "../../../shared/dns/dns-listener.ts";
 import { CONSUL_FILE } from "../../../shared/files/formats.ts";
 import { startGrpcServer } from "../../../shared/grpc/server/server.ts";
-import { errorToHttpAnswer } from "../../../shared/http/http-caller.ts";
 import type { AdmissionQueues } from "../../../shared/listener/admission.ts";
 import type { ListenerSecurity } from "../../../shared/listener/listener-security.ts";
 import type { Log } from "../../../shared/log/log.ts";
@@ -25,7 +25,7 @@ import { type ClosedServicesOptions, followClosedServices } from "./closed-servi
 import { closeConnectionsWhileCutOff } from "./closing-while-cut-off.ts";
 import { type ConsulListenerOptions, openConsulListener } from "./consul/consul-listener.ts";
 import { OwnDatacenter } from "./datacenter.ts";
-import { startDnsServer } from "./dns/io/dns-server.ts";
+import { DnsResponder } from "./dns/io/dns-responder.ts";
 import { eurekaApi } from "./eureka/eureka-api.ts";
 import { startRegistryHttp } from "./http/registry-listener.ts";
 import { nacosServices } from "./nacos/io/nacos-server.ts";
@@ -57,14 +57,14 @@ type OpenOne = (
 
 const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
   dns: (listen, { registry, dnsAnswers, datacenter, replicas }) =>
-    startDnsServer(listen, registry, dnsAnswers, datacenter, replicas),
+    listenForDns(listen, "--dns", new DnsResponder(registry, dnsAnswers, datacenter, replicas)),
   async consul(listen, { security, stateFiles, ...deps }, { advertise, registryHosts: hostNames }) {
     const prober = proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber });
     const baseDeps = { clock: systemClock, random: Math.random, prober, linearRegExp };
     const memory = stateFiles?.document("consul", CONSUL_FILE);
     const listener = openConsulListener({ ...baseDeps, ...deps, memory, advertise });
     const port = { name: "the Consul API", flag: "--consul", security, hostNames };
-    const api = closeConnectionsWhileCutOff(listener.api, deps.contact, errorToHttpAnswer);
+    const api = closeConnectionsWhileCutOff(listener.api, deps.contact);
     const http = await startRegistryHttp(listen, api, port).catch(async (error: unknown) => {
       await listener.stop();
       throw error;
@@ -73,11 +73,8 @@ const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
   },
   eureka: (listen, { registry, security, contact }, { registryHosts: hostNames }) => {
     const port = { name: "the Eureka API", flag: "--eureka", security, hostNames };
-    return startRegistryHttp(
-      listen,
-      closeConnectionsWhileCutOff(eurekaApi(registry), contact, errorToHttpAnswer),
-      port,
-    );
+    const api = closeConnectionsWhileCutOff(eurekaApi(registry), contact);
+    return startRegistryHttp(listen, api, port);
   },
   nacos(listen, { registry, contact, admission, security: { certificates } }) {
     const services = nacosServices(nacosApi(registry, systemClock, contact));
@@ -89,11 +86,7 @@ const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
   },
   nacosHttp(listen, { registry, security, contact }, { registryHosts: hostNames }) {
     const port = { name: "Nacos' HTTP API", flag: "--nacos-http", security, hostNames };
-    const api = closeConnectionsWhileCutOff(
-      nacosHttpApi(registry, systemClock),
-      contact,
-      errorToHttpAnswer,
-    );
+    const api = closeConnectionsWhileCutOff(nacosHttpApi(registry, systemClock), contact);
     return startRegistryHttp(listen, api, port);
   },
 };

@@ -213,11 +213,7 @@ test.each([
   "only a partitioned replica closes the connection after a response (partitioned: %s, headers: %j)",
   async (isCutOff, headers) => {
     const answer = { status: 200, body: "" };
-    const api = closeConnectionsWhileCutOff(
-      () => answer,
-      { isCutOff },
-      () => answer,
-    );
+    const api = closeConnectionsWhileCutOff(() => answer, { isCutOff });
     expect((await api({} as never)).headers).toEqual(headers);
   },
 );

@@ -38,9 +38,9 @@ const TCP_ROOM: DnsResponseLimit = { maxBytes: 65_535, asksAgain: false };
  */
 const HAPROXY_UDP_BYTES: ReadonlySet<number | undefined> = new Set([512, 8_192, 65_535]);
 
-export type DnsRegistry = Pick<RegistryService, "placeOf" | "resolve" | "reading" | "knowledge">;
+type DnsRegistry = Pick<RegistryService, "placeOf" | "resolve" | "reading" | "knowledge">;
 
-export type ListReplicas = () => readonly ReplicaAddress[];
+type ListReplicas = () => readonly ReplicaAddress[];
 
 /** Consul's service name for its own servers. Weir lists its replicas under this name. */
 const SERVERS = "default/consul";

@@ -15,7 +15,8 @@ import { aLeaseKey } from "../../../../../../test/support/registry/builders.ts";
 import { EventCounter } from "../../../../../shared/core/event-counter.ts";
 import { serviceKey } from "../../../../../shared/core/names.ts";
 import type { DnsResponseCode } from "../../../../../shared/dns/core/dns-message.ts";
-import { startDnsServer } from "./dns-server.ts";
+import { listenForDns } from "../../../../../shared/dns/dns-listener.ts";
+import { DnsResponder } from "./dns-responder.ts";
 
 /** More instances than fit into any UDP response. */
 const INSTANCES = 600;
@@ -40,11 +41,10 @@ beforeEach(async () => {
   // Advance the clock, so that the batched registry changes are published.
   clock.advance(100);
   answers = new EventCounter<DnsResponseCode>([]);
-  const server = await startDnsServer(
+  const server = await listenForDns(
     await freeAddress(),
-    plane.access.registry,
-    answers,
-    defaultDatacenter,
+    "--dns",
+    new DnsResponder(plane.access.registry, answers, defaultDatacenter),
   );
   onTestFinished(() => server.stop());
   port = Number(server.address.split(":").at(-1));
