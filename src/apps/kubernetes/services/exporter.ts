@@ -1,12 +1,15 @@
 import type { CachedService } from "../../../client/endpoint-cache.ts";
 import { HostAddresses, selectAllAddresses } from "../../../client/host-addresses.ts";
 import { compiledRulesOf } from "../../../discovery/view-rules.ts";
-import type { ServiceRules } from "../../../routing/core/service-rules.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { ServiceSyncContext, WeirSlice } from "./caches.ts";
-import { exportedSlices, nonKubernetesEndpoints } from "./core/exported-slices.ts";
-import type { SliceObject } from "./core/objects.ts";
+import {
+  type ExportedSlices,
+  exportedSlices,
+  nonKubernetesEndpoints,
+} from "./core/exported-slices.ts";
+import type { CachedKubeService, SliceObject } from "./core/objects.ts";
 import { ServiceWriter } from "./service-writer.ts";
 import { SliceWriter } from "./slice-writer.ts";
 
@@ -54,14 +57,7 @@ export class ServiceExporter {
   slicesFor(key: ServiceKey, endpoints: readonly Endpoint[]): SliceObject[] {
     const service = this.#exported(key);
     if (service === undefined) return [];
-    const { slices } = exportedSlices(
-      key,
-      service,
-      endpoints,
-      (host) => this.#hosts.of(host),
-      this.#rulesOf(key),
-    );
-    return [...slices.values()];
+    return [...this.#slicesOf(key, service, endpoints).slices.values()];
   }
 
   /** Services and slices that could not be written, with the reason. */
@@ -120,9 +116,14 @@ export class ServiceExporter {
     return service?.isExported ? service : undefined;
   }
 
-  #rulesOf(key: ServiceKey): ServiceRules | undefined {
+  #slicesOf(
+    key: ServiceKey,
+    service: CachedKubeService,
+    endpoints: readonly Endpoint[],
+  ): ExportedSlices {
     const cached = this.#sides.mesh.services.entry(key);
-    return cached && compiledRulesOf(cached).rules;
+    const rules = cached && compiledRulesOf(cached).rules;
+    return exportedSlices(key, service, endpoints, (host) => this.#hosts.of(host), rules);
   }
 
   #isWatched(key: ServiceKey): boolean {
@@ -156,13 +157,7 @@ export class ServiceExporter {
     }
     const writer = this.#writerOf(key);
     if (endpoints === undefined) return;
-    const wanted = exportedSlices(
-      key,
-      service,
-      endpoints,
-      (host) => hosts.get(host),
-      this.#rulesOf(key),
-    );
+    const wanted = this.#slicesOf(key, service, endpoints);
     // A DNS outage must not remove all of the Service's endpoints.
     const isBlind = names.some((host) => hosts.get(host) === undefined);
     if (isBlind && wanted.slices.size === 0) this.#unresolved.set(key, wanted.problems);
@@ -170,10 +165,10 @@ export class ServiceExporter {
   }
 
   #writerOf(key: ServiceKey): SliceWriter {
-    const writer =
-      this.#slices.get(key) ?? new SliceWriter(key, this.#sides, () => this.#mayWrite());
-    this.#slices.set(key, writer);
-    return writer;
+    return this.#slices.getOrInsertComputed(
+      key,
+      () => new SliceWriter(key, this.#sides, () => this.#mayWrite()),
+    );
   }
 }
 
