@@ -1,4 +1,3 @@
-import { errorCodeAndMessage } from "../../../../shared/network/error-text.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
 import { serializeConsulInstance } from "../../core/consul-format.ts";
@@ -9,8 +8,8 @@ import type {
   StoreListener,
   StoreSession,
 } from "../../entry-store.ts";
-import { RecentWriteOverlay } from "./own-writes.ts";
 import { MAX_CONNECTIONS, type RegistryAccess, RegistryClient } from "./registry-client.ts";
+import { RegistrySession } from "./registry-session.ts";
 
 /** A mirrored entry survives for an hour while no mirror runs, so that an operator has time to restart the mirror. */
 const COPY_CHECK = { TTL: "1h", Status: "passing", DeregisterCriticalServiceAfter: "1m" };
@@ -53,12 +52,8 @@ export function consulStore(access: RegistryAccess, clock: Clock): ListableRegis
   return {
     async services() {
       const client = new RegistryClient(access);
-      try {
-        const { json } = await client.get("/v1/catalog/services");
-        return Object.keys(json ?? {}).filter((name) => name !== OWN_SERVICE);
-      } finally {
-        client.close();
-      }
+      const { json } = await client.get("/v1/catalog/services").finally(() => client.close());
+      return Object.keys(json ?? {}).filter((name) => name !== OWN_SERVICE);
     },
     // A local Consul agent writes to the catalog of its whole datacenter.
     async spansMachines() {
@@ -71,15 +66,9 @@ export function consulStore(access: RegistryAccess, clock: Clock): ListableRegis
   };
 }
 
-class ConsulSession implements StoreSession {
-  readonly #client: RegistryClient;
-  readonly #clock: Clock;
-  readonly #listener: StoreListener;
+class ConsulSession extends RegistrySession implements StoreSession {
+  protected readonly staleMs = OLD_ANSWERS_MS;
   readonly #wait: string;
-  readonly #writes: RecentWriteOverlay;
-  readonly #answered = new Map<StoreFolder, ReadonlyMap<string, string>>();
-  #cancelReport: () => void = () => undefined;
-  #isOver = false;
 
   constructor(
     access: RegistryAccess,
@@ -87,73 +76,53 @@ class ConsulSession implements StoreSession {
     folders: readonly StoreFolder[],
     listener: StoreListener,
   ) {
-    this.#client = new RegistryClient(access);
-    this.#clock = clock;
-    this.#listener = listener;
-    this.#writes = new RecentWriteOverlay(OLD_ANSWERS_MS, clock);
+    super(access, clock, listener);
     // Long blocking queries occupy one connection per folder, so use them only if a connection remains for writes.
     this.#wait = folders.length < MAX_CONNECTIONS ? WAIT : SHORT_WAIT;
     for (const folder of folders)
-      this.#follow(folder).catch((error: unknown) => this.#failed(error));
+      this.#follow(folder).catch((error: unknown) => this.failed(error));
     this.#reportIn(FIRST_REPORT_MS);
   }
 
   async put(folder: StoreFolder, name: string, value: string): Promise<void> {
     const body = { ...JSON.parse(value), Name: folder.path, Check: COPY_CHECK };
-    await this.#client.send("PUT", "/v1/agent/service/register", body);
-    this.#wrote(folder, name, value);
+    await this.client.send("PUT", "/v1/agent/service/register", body);
+    this.wrote(folder, name, value);
   }
 
   async remove(folder: StoreFolder, name: string): Promise<void> {
     const id = encodeURIComponent(name);
     // Check first, because a Consul agent reports success when it deregisters an unknown service.
-    await this.#client.get(`/v1/agent/service/${id}`).catch((error: Error) => {
+    await this.client.get(`/v1/agent/service/${id}`).catch((error: Error) => {
       const fix = "give the --from with which it was written, or wait an hour";
       throw new Error(`another agent of Consul may keep it; ${fix} (${error.message})`);
     });
-    await this.#client.send("PUT", `/v1/agent/service/deregister/${id}`);
-    this.#wrote(folder, name, undefined);
-  }
-
-  close(): void {
-    this.#isOver = true;
-    this.#cancelReport();
-    this.#client.close();
+    await this.client.send("PUT", `/v1/agent/service/deregister/${id}`);
+    this.wrote(folder, name, undefined);
   }
 
   async #follow(folder: StoreFolder): Promise<void> {
     const path = `/v1/health/service/${encodeURIComponent(folder.path)}?wait=${this.#wait}`;
     let index = 0;
-    while (!this.#isOver) {
-      const { headers, content } = await this.#client.read(
+    while (!this.isOver) {
+      const { headers, content } = await this.client.read(
         `${path}&index=${index}`,
         (json) => new Map((json as HealthEntry[]).map(entryOf)),
       );
-      if (this.#isOver) return;
+      if (this.isOver) return;
       // Instances hidden by ACLs must not be treated as removed. Consul sends this header since 1.11.
       if (headers["x-consul-results-filtered-by-acls"] === "true")
         throw new Error(`Consul hides instances of ${folder.path}: allow the token to read them`);
       const next = Number(headers["x-consul-index"]);
       // The index goes backwards after a restore. Source: developer.hashicorp.com/consul/api-docs/features/blocking.
       index = next >= index ? next : 0;
-      this.#answered.set(folder, content);
-      this.#list(folder);
-      await pause(this.#clock, PAUSE_MS);
+      this.listed(folder, content);
+      await pause(this.clock, PAUSE_MS);
     }
   }
 
-  #wrote(folder: StoreFolder, name: string, value: string | undefined): void {
-    this.#writes.add(folder, name, value);
-    if (!this.#isOver) this.#list(folder);
-  }
-
-  #list(folder: StoreFolder): void {
-    const entries = this.#writes.over(folder, this.#answered.get(folder) ?? new Map());
-    this.#listener.listed(folder, entries);
-  }
-
   #reportIn(delayMs: number): void {
-    this.#cancelReport = this.#clock.after(delayMs, () => {
+    this.cancelRenewal = this.clock.after(delayMs, () => {
       void this.#report();
       this.#reportIn(REPORT_MS);
     });
@@ -161,20 +130,14 @@ class ConsulSession implements StoreSession {
 
   /** Renews the TTL checks of the entries that this mesh's mirrors wrote, so that those of a former mesh expire. */
   async #report(): Promise<void> {
-    const ids = [...this.#answered].flatMap(([{ mark }, entries]) =>
+    const ids = [...this.answered].flatMap(([{ mark }, entries]) =>
       [...entries.keys()].filter((name) => name.startsWith(mark)),
     );
     for (const id of ids) {
       const path = `/v1/agent/check/pass/${encodeURIComponent(`service:${id}`)}`;
       // Ignore failures: the entry belongs to another agent, or was just removed, which the watch reports.
-      await this.#client.send("PUT", path).catch(() => undefined);
+      await this.client.send("PUT", path).catch(() => undefined);
     }
-  }
-
-  #failed(error: unknown): void {
-    if (this.#isOver) return;
-    this.close();
-    this.#listener.ended(errorCodeAndMessage(error).message);
   }
 }
 

@@ -1,4 +1,3 @@
-import { errorCodeAndMessage } from "../../../../shared/network/error-text.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
 import { repeatEvery } from "../../../../shared/timing/repeat.ts";
@@ -9,8 +8,8 @@ import type {
   StoreListener,
   StoreSession,
 } from "../../entry-store.ts";
-import { RecentWriteOverlay } from "./own-writes.ts";
 import { type RegistryAccess, RegistryClient } from "./registry-client.ts";
+import { RegistrySession } from "./registry-session.ts";
 
 /** The polling interval. Eureka servers cache their responses for up to 30 s anyway. */
 const ASK_MS = 5_000;
@@ -30,25 +29,14 @@ export function eurekaStore(access: RegistryAccess, clock: Clock): ListableRegis
   return {
     async services() {
       const client = new RegistryClient(access);
-      try {
-        return [...(await applications(client)).keys()];
-      } finally {
-        client.close();
-      }
+      return [...(await applications(client).finally(() => client.close())).keys()];
     },
     open: (folders, listener) => new EurekaSession(access, clock, folders, listener),
   };
 }
 
-class EurekaSession implements StoreSession {
-  readonly #client: RegistryClient;
-  readonly #clock: Clock;
-  readonly #folders: readonly StoreFolder[];
-  readonly #listener: StoreListener;
-  readonly #writes: RecentWriteOverlay;
-  #listed: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map();
-  readonly #cancelRenewal: () => void;
-  #isOver = false;
+class EurekaSession extends RegistrySession implements StoreSession {
+  protected readonly staleMs = OLD_ANSWERS_MS;
 
   constructor(
     access: RegistryAccess,
@@ -56,13 +44,9 @@ class EurekaSession implements StoreSession {
     folders: readonly StoreFolder[],
     listener: StoreListener,
   ) {
-    this.#client = new RegistryClient(access);
-    this.#clock = clock;
-    this.#folders = folders;
-    this.#listener = listener;
-    this.#writes = new RecentWriteOverlay(OLD_ANSWERS_MS, clock);
-    this.#follow().catch((error: unknown) => this.#failed(error));
-    this.#cancelRenewal = repeatEvery(clock, RENEW_MS, () => void this.#renew());
+    super(access, clock, listener);
+    this.#follow(folders).catch((error: unknown) => this.failed(error));
+    this.cancelRenewal = repeatEvery(clock, RENEW_MS, () => void this.#renew());
   }
 
   async put(folder: StoreFolder, name: string, value: string): Promise<void> {
@@ -74,56 +58,35 @@ class EurekaSession implements StoreSession {
       },
       leaseInfo: { renewalIntervalInSecs: RENEW_MS / 1_000, durationInSecs: LEASE_S },
     };
-    await this.#client.send("POST", `/apps/${encodeURIComponent(folder.path)}`, { instance });
-    this.#wrote(folder, name, value);
+    await this.client.send("POST", `/apps/${encodeURIComponent(folder.path)}`, { instance });
+    this.wrote(folder, name, value);
   }
 
   async remove(folder: StoreFolder, name: string): Promise<void> {
-    await this.#client.send("DELETE", pathOf(folder, name)).catch((error: unknown) => {
+    await this.client.send("DELETE", pathOf(folder, name)).catch((error: unknown) => {
       if (!isNotFound(error)) throw error;
     });
-    this.#wrote(folder, name, undefined);
+    this.wrote(folder, name, undefined);
   }
 
-  close(): void {
-    this.#isOver = true;
-    this.#cancelRenewal();
-    this.#client.close();
-  }
-
-  async #follow(): Promise<void> {
-    while (!this.#isOver) {
-      this.#listed = await applications(this.#client);
-      if (this.#isOver) return;
-      for (const folder of this.#folders) this.#listener.listed(folder, this.#entriesOf(folder));
-      await pause(this.#clock, ASK_MS);
+  async #follow(folders: readonly StoreFolder[]): Promise<void> {
+    while (!this.isOver) {
+      const all = await applications(this.client);
+      if (this.isOver) return;
+      for (const folder of folders) this.listed(folder, all.get(folder.path) ?? new Map());
+      await pause(this.clock, ASK_MS);
     }
   }
 
-  #wrote(folder: StoreFolder, name: string, value: string | undefined): void {
-    this.#writes.add(folder, name, value);
-    if (!this.#isOver) this.#listener.listed(folder, this.#entriesOf(folder));
-  }
-
-  #entriesOf(folder: StoreFolder): ReadonlyMap<string, string> {
-    return this.#writes.over(folder, this.#listed.get(folder.path) ?? new Map());
-  }
-
   async #renew(): Promise<void> {
-    for (const folder of this.#folders)
-      for (const name of this.#entriesOf(folder).keys()) {
+    for (const folder of this.answered.keys())
+      for (const name of this.entriesOf(folder).keys()) {
         if (!name.startsWith(folder.mark)) continue;
         // If the server has lost the entry, forget the write. The next listing then causes a rewrite.
-        await this.#client.send("PUT", pathOf(folder, name)).catch((error: unknown) => {
-          if (isNotFound(error)) this.#writes.forget(folder, name);
+        await this.client.send("PUT", pathOf(folder, name)).catch((error: unknown) => {
+          if (isNotFound(error)) this.forgetWrite(folder, name);
         });
       }
-  }
-
-  #failed(error: unknown): void {
-    if (this.#isOver) return;
-    this.close();
-    this.#listener.ended(errorCodeAndMessage(error).message);
   }
 }
 
