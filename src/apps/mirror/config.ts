@@ -65,12 +65,11 @@ export interface SourceRegistry {
   readonly secret: string | undefined;
 }
 
-export interface MigrationConfig {
-  /** See `MirroredService`. */
-  readonly readersMachine?: string | undefined;
-  /** `host:port` of each control plane replica. */
-  readonly servers: readonly string[];
-  readonly access: ControlPlaneAccessSettings;
+export interface MigrationConfig
+  extends Pick<
+    MirrorConfig,
+    "servers" | "access" | "clientCacheMs" | "isRemoval" | "readersMachine" | "logFormat"
+  > {
   readonly from: SourceRegistry;
   /** Identifies the mesh in the source registry, and that registry in Weir. Default: the mesh's ID, and the kind. */
   readonly name: string | undefined;
@@ -78,9 +77,4 @@ export interface MigrationConfig {
   readonly namespace: string;
   /** The services to migrate, by their name in either registry; empty for all services. */
   readonly services: readonly string[];
-  /** How long clients may use a removed entry; `undefined` for the registry's default. */
-  readonly clientCacheMs: number | undefined;
-  /** If set, the migration only removes the entries and instances that migrations created. */
-  readonly isRemoval: boolean;
-  readonly logFormat: LogFormat;
 }
