@@ -12,7 +12,6 @@ import { WatchSessions } from "../../discovery/watch/watch-sessions.ts";
 import { ClusterWait } from "../../drains/cluster-wait.ts";
 import { DeliveryWaiter } from "../../drains/delivery-waits.ts";
 import { DrainWaiter } from "../../drains/drain-waits.ts";
-import { DrainRecorder } from "../../drains/operator-drains.ts";
 import { type ReaderSettings, ServedLists } from "../../drains/served-lists.ts";
 import { AttachSessions } from "../../registry/attach-sessions.ts";
 import { type PeerContact, STANDALONE_CONTACT } from "../../registry/contact.ts";
@@ -195,7 +194,6 @@ export function assembleReplica(
   limits.follow(delivery);
   const peers = cluster?.calls ?? NO_PEERS;
   const renewals = new Renewals(registry, clock, peers);
-  const operatorDrains = new DrainRecorder(registry, knowledge);
   const { records } = registry;
   const wait = new ClusterWait({ clock, discovery, replicaId, settlesAtMs, peers });
   const waits = { wait, clock, discovery, registry: records, replicaId, delivery };
@@ -211,7 +209,7 @@ export function assembleReplica(
     conditions: [mirrors, servedLists],
     allowedEndpoints: (view) => transportRulesOf(view.resources, options.trust?.()?.mode).isAllowed,
   });
-  const operations = { registry, sessions, discovery, renewals, operatorDrains, drains };
+  const operations = { registry, sessions, discovery, renewals, drains };
   const replica = new RegistryReplica({ clock: sharedClock, knowledge, contact, ...operations });
   return {
     ...operations,

@@ -4,7 +4,7 @@ import type { ServiceView } from "../../discovery/core/service-view.ts";
 import type { Discovery } from "../../discovery/discovery.ts";
 import type { DrainResult } from "../../drains/core/drain-result.ts";
 import type { DrainWaiter } from "../../drains/drain-waits.ts";
-import type { DrainRecorder } from "../../drains/operator-drains.ts";
+import { recordDrain } from "../../drains/operator-drains.ts";
 import type { AttachSessions, OpenAttachSession } from "../../registry/attach-sessions.ts";
 import type { AttachSink } from "../../registry/attach-sink.ts";
 import type { PeerContact } from "../../registry/contact.ts";
@@ -29,7 +29,6 @@ export interface RegistryReplicaOptions {
   readonly sessions: AttachSessions;
   readonly discovery: Discovery;
   readonly renewals: Renewals;
-  readonly operatorDrains: DrainRecorder;
   readonly drains: DrainWaiter;
   readonly knowledge: ReplicaKnowledge;
   readonly contact: PeerContact;
@@ -89,13 +88,13 @@ export class RegistryReplica {
 
   /** Waits up to `deadlineMs` until no agent needs the instance. @throws MeshError */
   async drain(lease: LeaseKey, deadlineMs: number, signal: AbortSignal): Promise<DrainResult> {
-    const question = await this.#options.operatorDrains.set(lease, true);
+    const question = await recordDrain(this.#options, lease, true);
     return this.#options.drains.until(question, deadlineMs, signal);
   }
 
   /** @returns the revision of the operator's decision. @throws MeshError */
   async undrain(lease: LeaseKey): Promise<number> {
-    return (await this.#options.operatorDrains.set(lease, false)).operatorRevision;
+    return (await recordDrain(this.#options, lease, false)).operatorRevision;
   }
 
   /** @throws MeshError LIMIT_REACHED or DRAINING */
