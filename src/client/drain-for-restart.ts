@@ -57,6 +57,9 @@ export async function drainForRestart(
 
   await announce();
   let report = await drainInstance(plane, local, { ...deps, listsUntilMs: undefined }, heldMs);
+  // The drain below would wait for the control plane a second time.
+  const isGivenUp = deps.maxOutageMs !== undefined && !plane.connection.isConnected;
+  if (report === undefined && isGivenUp) return undefined;
   if (report === undefined || !isDrainOver(report)) {
     // A stream or a slow request may need the whole budget, and held requests would time out meanwhile. The instance
     // therefore serves as a last resort again until shortly before it stops.

@@ -4,6 +4,7 @@ import type { ControlPlaneApi, DrainReport, PendingReason } from "../api/control
 import { parseLocalInstances } from "../proxy/local-instances.ts";
 import { instanceSchema } from "../proxy/settings-schema.ts";
 import { MeshError } from "../shared/core/mesh-error.ts";
+import { drainForRestart } from "./drain-for-restart.ts";
 import { drainInstance } from "./drain-instance.ts";
 import type { RegistrationStatus } from "./local-registration.ts";
 
@@ -28,6 +29,7 @@ async function drained(
   replicas: readonly string[] = [],
   listsUntilMs?: number,
   outage: { untilMs: number; maxMs?: number; isRefused?: boolean } = { untilMs: 0 },
+  drain: typeof drainInstance = drainInstance,
 ) {
   const clock = new FakeClock();
   const asked: string[] = [];
@@ -66,7 +68,7 @@ async function drained(
     }) as ControlPlaneApi;
   if (local === undefined) throw new Error("the instance is wrong");
   let isOver = false;
-  const report = drainInstance(
+  const report = drain(
     plane,
     local,
     { clock, openApi, listsUntilMs, maxOutageMs: outage.maxMs },
@@ -162,6 +164,25 @@ test.each([
   async ({ outage, outcome, untilS = 120, endS }) => {
     const { report, waitedMs } = await drained([SAFE], "registered", [], untilS * 1_000, outage);
     expect([report?.outcome, Math.floor(waitedMs / 1_000)]).toEqual([outcome, endS]);
+  },
+);
+
+test.each([
+  { where: "in a terminal", outage: { untilMs: Infinity, maxMs: 3_000 }, endS: 3 },
+  { where: "under a supervisor", outage: { untilMs: Infinity }, endS: 15 },
+])(
+  "$where, a drain for a restart waits $endS s for a lost control plane",
+  async ({ outage, endS }) => {
+    const { waitedMs } = await drained([], "away", [], undefined, outage, (plane, instance, deps) =>
+      drainForRestart(
+        { ...plane, announceRestart: () => undefined },
+        instance,
+        deps,
+        20_000,
+        30_000,
+      ),
+    );
+    expect(Math.floor(waitedMs / 1_000)).toBe(endS);
   },
 );
 
