@@ -93,7 +93,10 @@ export async function startPodAgent(
       await pause(clock, waitMs);
       await proxy?.instances.drain(drainDeadline - waitMs);
       const isDown = () => proxy?.plane.instances().every((one) => one.health !== "healthy");
-      const leaveIfDown = (): void => void (isDown() && agent.leave().catch(() => undefined));
+      const leaveIfDown = (): void => {
+        // The drain above has waited for a lost control plane already, and the grace period has no time for a second wait.
+        if (isDown()) agent.leave(isConnected() ? undefined : 0).catch(() => undefined);
+      };
       stopLingering = repeatEvery(clock, LINGER_CHECK_MS, leaveIfDown);
     },
   };
