@@ -130,7 +130,8 @@ test.each([
 test.each([
   ["stale=&wait=120000ms", ["a", "b"]],
   ["dc=dc1&stale&index=0&wait=525s", ["a", "b"]],
-  ["passing=1&wait=120000ms", ["b"]],
+  ["passing=1&stale=&wait=120000ms", ["b"]],
+  ["wait=120000ms", ["b"]],
   ["wait=14000ms", ["b"]],
 ])("only a scraper's discovery is passive by default: ?%s shows %j", async (query, ids) => {
   const { plane, clock } = start();

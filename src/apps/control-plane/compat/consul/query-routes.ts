@@ -167,7 +167,8 @@ function readerOf(request: RegistryHttpRequest): ListReader {
 }
 
 function isScraper({ query, path }: RegistryHttpRequest): boolean {
-  return path[1] === "health" && SCRAPER_WAITS.has(query.get("wait")) && !query.has("passing");
+  const wantsAll = path[1] === "health" && query.has("stale") && !query.has("passing");
+  return wantsAll && SCRAPER_WAITS.has(query.get("wait"));
 }
 
 function names(
