@@ -102,12 +102,12 @@ async function repairAfter(fault: string, seed: number) {
   };
 }
 
-test.each(Object.keys(FAULTS))("the repair after %s costs what was lost", async (fault) => {
+test.each(Object.keys(FAULTS))("the repair after %s costs what was lost [full]", async (fault) => {
   const { bytes, allowed } = await repairAfter(fault, PROPERTY_SEED);
   expect(bytes).toBeLessThan(allowed);
 });
 
-test("a planted repair that fetches the whole state exceeds the bound", async () => {
+test("a planted repair that fetches the whole state exceeds the bound [full]", async () => {
   const { tick } = PullScheduler.prototype;
   const everything = { kind: "differences", sums: NO_SUMS, narrowing: undefined } as const;
   onTestFinished(
