@@ -121,6 +121,7 @@ function serviceFacts(
       callers ??= reportServiceCallers(key, discovery, traffic, rights.rules?.mode);
       return callers;
     },
+    /** Sorted, so that every replica names the same instances in a finding. */
     get instances() {
       instances ??= Array.from(records.values(), (record) => ({
         instance: record.instance,
@@ -130,7 +131,7 @@ function serviceFacts(
         isInMaintenance: maintenanceRecords.isInMaintenance(key, record.endpoint),
         leaseRemainingMs: replica.leaseRemainingMs(record),
         defaults: record.defaults,
-      }));
+      })).sort((a, b) => (a.instance.id < b.instance.id ? -1 : 1));
       return instances;
     },
   };
