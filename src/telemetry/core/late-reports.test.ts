@@ -11,7 +11,7 @@ test("reports are late by the time that they were held up, whatever the sender's
 });
 
 test("a stream's first report is late if it was held up", () => {
-  expect(new ReportDelays(5_000).of(1_000, 26_000)).toBe(20_000);
+  expect(new ReportDelays(5_000).of(1_000, 26_000)).toBeCloseTo(20_000, -2);
 });
 
 test("a sender whose clock has stood still is soon on time again", () => {
@@ -24,4 +24,9 @@ test("a sender whose clock runs slow is never late", () => {
   const delays = new ReportDelays(0);
   const minutes = Array.from({ length: 1_440 }, (_, i) => i * 60_000);
   expect(minutes.filter((nowMs) => delays.of(nowMs * 0.9995, nowMs) > 0)).toEqual([]);
+});
+
+test("the first report after an idle week is on time, although the sender's clock runs slow", () => {
+  const weekMs = 7 * 86_400_000;
+  expect(new ReportDelays(0).of(weekMs * 0.99995, weekMs)).toBe(0);
 });

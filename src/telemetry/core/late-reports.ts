@@ -43,6 +43,8 @@ export class ReportDelays {
   /** @param offsetMs the receiver's time at which the sender's clock showed at least 0, if it is known */
   constructor(offsetMs: number = Number.POSITIVE_INFINITY) {
     this.#offsetMs = offsetMs;
+    // The clocks also drift apart before the first report, which an idle agent may send after days.
+    if (Number.isFinite(offsetMs)) this.#receivedAtMs = offsetMs;
   }
 
   /** @returns 0 for a report that is on time, or whose sender does not tell its time */
