@@ -1,3 +1,4 @@
+import { isInterrupt } from "../../../shared/core/application-exit.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import type { AgentConfig } from "../../agent/config.ts";
 import type { RunningAgent } from "../../agent/main.ts";
@@ -69,8 +70,7 @@ export function configureAgentCommand(
         const { exit } = started;
         const signal = given ?? "SIGTERM";
         // With a shared terminal, Ctrl-C reaches only the program.
-        const isInterrupted = sharesTerminal && exit?.signal === "SIGINT";
-        if (given === undefined && exit !== undefined && !isInterrupted)
+        if (given === undefined && exit !== undefined && !(sharesTerminal && isInterrupt(exit)))
           agent.applicationEnded(exit);
         // No caller gains from a drain that outlasts the program. The other calls report the errors.
         started.ended.then(() => agent.leave(0)).catch(() => undefined);
