@@ -213,6 +213,22 @@ test("on a machine, a name that nothing has yet stays in the mesh, until a host 
   expect(names.isService("wiki")).toBe(false);
 });
 
+test("requests in a tunnel to a name that nothing has yet share one lookup, which notices a new host", async () => {
+  const hosts: string[] = [];
+  const { names, clock, waits } = namesOf(false, hosts, SERVICES);
+  const request = async (): Promise<boolean> => {
+    const hasLeft = names.hasLeft("wiki");
+    await new Promise(setImmediate);
+    return hasLeft;
+  };
+  await names.isService("wiki");
+  for (let i = 0; i < 5; i++) await request();
+  expect(waits).toHaveLength(1);
+  hosts.push("wiki");
+  clock.advance(5_000);
+  expect([await request(), await request()]).toEqual([false, true]);
+});
+
 test("while the control plane is down, a pod remembers which host names are mesh services", async () => {
   const services = new Map<string, boolean | undefined>(SERVICES);
   const { names, clock, warnings } = namesOf(true, [], services);

@@ -85,14 +85,14 @@ export class MeshHostDetector {
 
   /** @returns a cached result, or a promise that never rejects on the first request for a name */
   isService(host: string): HostVerdict | Promise<HostVerdict> {
-    const { clock, isInPod } = this.#options;
+    const { isInPod } = this.#options;
     const name = hostName(host);
     const isCandidate = isInPod || !name.includes(".");
     const named = isCandidate && name !== "localhost" ? this.serviceOf(name) : undefined;
     if (named === undefined) return false;
     const decision = this.#decisionOf(name);
     // A name that is neither a host nor a service may become either at any moment.
-    if (clock.nowMs() - decision.atMs >= REVIEW_AFTER_MS || isAwaited(decision))
+    if (this.#isStale(decision) || isAwaited(decision))
       decision.pending ??= this.#review(decision, named, host);
     const decided = (): HostVerdict => {
       decision.wasAwaited ||= isAwaited(decision);
@@ -119,7 +119,8 @@ export class MeshHostDetector {
     if (!this.#options.isInPod) {
       const decision = this.#decisions.get(hostName(host));
       if (decision?.wasAwaited !== true || decision.isService === true) return false;
-      void this.isService(host);
+      // Each request in a tunnel asks, and must not cause a lookup of its own.
+      if (this.#isStale(decision)) void this.isService(host);
       return decision.wasHost === true;
     }
     const named = this.serviceOf(hostName(host));
@@ -131,6 +132,10 @@ export class MeshHostDetector {
     if (podNames?.aliases.includes(name)) return undefined;
     const own = podNames?.namespaces[0] ?? namespace;
     return this.#decisions.get(name)?.named ?? serviceOfName(name, own, podNames?.domain);
+  }
+
+  #isStale({ atMs }: Decision): boolean {
+    return this.#options.clock.nowMs() - atMs >= REVIEW_AFTER_MS;
   }
 
   /** On a machine, a name without an answer does not resolve, so its calls fail anyway. */
