@@ -13,8 +13,10 @@ const LEASE_MS = 300_000;
 export const largeMesh: Scenario = async (stage, open) => {
   const plane = await startControlPlane(stage, { settleAfter: "0s" });
   const registrar = new Registrar(stage, plane, "big", undefined, LEASE_MS);
+  // A registrar renews its leases in one call, which takes at most 1,000.
+  const others = new Registrar(stage, plane, "small", undefined, LEASE_MS);
   for (let i = 1; i < 300; i++)
-    await registrar.register({
+    await others.register({
       name: `one-${i}`,
       port: i,
       pid: 1,
