@@ -6,6 +6,7 @@ import {
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
+import type { InstanceRecord } from "../../../registry/core/record.ts";
 import type { RegistrationId } from "../../../shared/core/names.ts";
 import { EMPTY_STATUS, type InstanceReport } from "../../../shared/core/status-report.ts";
 import type { ControlPlane } from "../start.ts";
@@ -63,6 +64,18 @@ test.for([
       { kind, instance: "a", reason: `the application ${text}` },
       { kind: "joined", reason: "" },
     ]);
+});
+
+test("a crash does not change an earlier expiry of the same registration", () => {
+  const events = new MeshEvents(new FakeClock());
+  const { instance } = aRegisterInput({ id: "a" });
+  const record = { instance } as InstanceRecord;
+  events.removed(record, "expired");
+  const { registrationId } = instance;
+  const exit = { code: 1, signal: "" };
+  events.instanceReported({ service: "default/orders", instanceId: "a", registrationId, exit });
+  events.removed(record, "deregistered");
+  expect(events.latest(9).map(({ kind }) => kind)).toEqual(["crashed", "expired"]);
 });
 
 test("each unhealthy event keeps the result of its own health check, whichever arrives first", () => {

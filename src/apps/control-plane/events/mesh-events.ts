@@ -38,7 +38,6 @@ interface StoredMeshEvent {
   readonly instance?: Instance;
   readonly scope?: Pick<FrozenScope, "scope" | "reason">;
   readonly failure?: CheckFailure;
-  readonly isRemoval?: boolean;
 }
 
 /** A log of the recent events of all replicas, since this replica started. */
@@ -106,7 +105,7 @@ export class MeshEvents implements RegistryObserver {
   }
 
   removed({ instance }: InstanceRecord, reason: RemovalReason): void {
-    this.#put({ kind: reason, instance, isRemoval: true });
+    this.#put({ kind: reason, instance });
   }
 
   /** Logs an event when lease expiry freezes or resumes in a scope. @param scopes all currently frozen scopes */
@@ -128,12 +127,13 @@ export class MeshEvents implements RegistryObserver {
 
   /** An exit is looked up when the event is read, because its report may arrive after the removal. */
   #explained(stored: StoredMeshEvent): MeshEvent {
-    const { instance, failure, isRemoval } = stored;
+    const { kind, instance, failure } = stored;
     const event = asEvent(stored);
     if (failure !== undefined) return { ...event, reason: failure.result };
-    const exit = instance && isRemoval ? this.#causes.exitOf(instance) : undefined;
+    // A registration may expire and return many times, but it is deregistered only once, at its end.
+    const exit = instance && kind === "deregistered" ? this.#causes.exitOf(instance) : undefined;
     if (exit === undefined) return event;
-    return { ...event, kind: isCrash(exit) ? "crashed" : event.kind, reason: describeExit(exit) };
+    return { ...event, kind: isCrash(exit) ? "crashed" : kind, reason: describeExit(exit) };
   }
 
   #put(what: Omit<StoredMeshEvent, "number" | "atMs">): void {
