@@ -69,7 +69,7 @@ test.for([
 test("a crash does not change an earlier expiry of the same registration", () => {
   const events = new MeshEvents(new FakeClock());
   const { instance } = aRegisterInput({ id: "a" });
-  const record = { instance } as InstanceRecord;
+  const record = { instance } as unknown as InstanceRecord;
   events.removed(record, "expired");
   const { registrationId } = instance;
   const exit = { code: 1, signal: "" };
