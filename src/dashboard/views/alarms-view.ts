@@ -2,6 +2,7 @@ import { h } from "preact";
 import { viewHref } from "../model/address.ts";
 import { formatCount } from "../model/format-stats.ts";
 import type { AdminPageBodies } from "../model/mesh.ts";
+import { formatMoment } from "../model/time-windows.ts";
 import { FindingItem } from "./check-view.ts";
 
 export type AlarmReport = AdminPageBodies["alarms"];
@@ -15,7 +16,7 @@ export function AlarmsView({ report }: { report: AlarmReport | undefined }) {
     const finding = {
       ...alarm,
       id,
-      what: `${what} The problem began on ${new Date(startedAtMs).toLocaleString()}.`,
+      what: `${what} The problem began at ${formatMoment(startedAtMs)}.`,
     };
     return h(FindingItem, { key: `${id} ${alarm.subject}`, finding });
   });

@@ -3,7 +3,7 @@ import { findCulprits, isErrorResponse } from "./culprits.ts";
 import type { InstanceEvidence, MeshEvidence, ServiceEvidence } from "./evidence.ts";
 import { distinct, type FailingPath, findPaths, type OwnFaults } from "./paths.ts";
 
-/** This share of a machine's instances must fail. An instance that nobody calls shows no failure. */
+/** This share of a machine's instances must fail. An instance without calls shows no failure. */
 const MIN_FAILING_SHARE = 0.7;
 
 export interface FailingMachine {
