@@ -137,7 +137,7 @@ export function queryRoutes(
     "GET catalog/node-services/": ofAll((lists, selection, name) =>
       node(lists, selection, name, false),
     ),
-    "GET catalog/datacenters": constant([options.datacenter.name]),
+    "GET catalog/datacenters": (request) => answers.constant(request, [options.datacenter.name]),
     "GET catalog/service/": ofService(toCatalogEntry),
     "GET health/service/": ofService(toHealthEntry),
     "GET health/checks/": ofService(serviceCheckEntries),
