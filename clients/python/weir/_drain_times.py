@@ -15,7 +15,7 @@ def limit_in_container(drain_timeout: float | None) -> float | None:
 
 
 def max_outage_seconds() -> float:
-    """Docker kills a container after 10 s, so an outage must not use up that time. Other drains wait for a restarting replica."""
+    """An outage must not use up the 10 s after which Docker kills. Other drains wait for a restarting replica."""
     has_other_supervisor = "INVOCATION_ID" in os.environ or "KUBERNETES_SERVICE_HOST" in os.environ
     return 5.0 if _is_in_container() and not has_other_supervisor else math.inf
 
