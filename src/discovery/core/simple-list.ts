@@ -10,6 +10,7 @@ import { withWeight } from "./weighted-endpoint.ts";
 /** An endpoint with a copy of what the selection reads. Reading that from a registry's endpoint takes ten times as long. */
 export class ListEntry {
   readonly listed: Endpoint;
+  readonly id: Endpoint["id"];
   readonly priority: number;
   readonly weight: number;
   readonly state: EndpointState;
@@ -18,6 +19,7 @@ export class ListEntry {
 
   constructor(listed: Endpoint) {
     this.listed = listed;
+    this.id = listed.id;
     this.priority = listed.priority;
     this.weight = listed.weight;
     this.state = listed.state;

@@ -114,21 +114,13 @@ export class SimpleLists {
         .filter(matches)
         .map((endpoint) => new ListEntry(endpoint));
     const { upserts, removals } = view.delta(former.endpointsVersion, true);
-    const changed = [...removals, ...upserts].map(({ id }) => id).sort();
-    const before = former.matching;
-    const matching: ListEntry[] = [];
-    let from = 0;
-    const copyUpTo = (end: number): void => {
-      for (; from < end; from++) matching.push(before[from] as ListEntry);
-    };
-    for (const id of changed) {
-      copyUpTo(firstFrom(before, id));
-      if (before[from]?.listed.id === id) from++;
-      const endpoint = view.get(id);
-      if (endpoint && matches(endpoint)) matching.push(new ListEntry(endpoint));
-    }
-    copyUpTo(before.length);
-    return matching;
+    const changed = new Set([...removals, ...upserts].map(({ id }) => id));
+    const current = [...changed].flatMap((id) => view.get(id) ?? []).filter(matches);
+    // The kept entries are already in order, so the sort takes linear time.
+    return former.matching
+      .filter(({ id }) => !changed.has(id))
+      .concat(current.map((endpoint) => new ListEntry(endpoint)))
+      .sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 }
 
@@ -138,15 +130,4 @@ function keyOf({ metadata, place }: ListFilter): string {
 
 function sizeOf({ endpoints, backups }: ServiceList): number {
   return endpoints.length + backups.length;
-}
-
-/** Returns the index of the first endpoint whose id is not less than the given one. */
-function firstFrom(entries: readonly ListEntry[], id: string): number {
-  let [low, high] = [0, entries.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((entries[middle] as ListEntry).listed.id < id) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
