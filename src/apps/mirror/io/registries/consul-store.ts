@@ -2,12 +2,7 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
 import { serializeConsulInstance } from "../../core/consul-format.ts";
 import { MIRROR_ENTRY_PREFIX } from "../../core/entry-formats.ts";
-import type {
-  ListableRegistry,
-  StoreFolder,
-  StoreListener,
-  StoreSession,
-} from "../../entry-store.ts";
+import type { ListableRegistry, StoreFolder, StoreSession } from "../../entry-store.ts";
 import { MAX_CONNECTIONS, type RegistryAccess, RegistryClient } from "./registry-client.ts";
 import { RegistrySession } from "./registry-session.ts";
 
@@ -62,26 +57,20 @@ export function consulStore(access: RegistryAccess, clock: Clock): ListableRegis
       client.close();
       return !Array.isArray(nodes?.json) || nodes.json.length !== 1;
     },
-    open: (folders, listener) => new ConsulSession(access, clock, folders, listener),
+    open: (folders, listener) => new ConsulSession(access, clock, listener).start(folders),
   };
 }
 
 class ConsulSession extends RegistrySession implements StoreSession {
   protected readonly staleMs = OLD_ANSWERS_MS;
-  readonly #wait: string;
 
-  constructor(
-    access: RegistryAccess,
-    clock: Clock,
-    folders: readonly StoreFolder[],
-    listener: StoreListener,
-  ) {
-    super(access, clock, listener);
+  start(folders: readonly StoreFolder[]): this {
     // Long blocking queries occupy one connection per folder, so use them only if a connection remains for writes.
-    this.#wait = folders.length < MAX_CONNECTIONS ? WAIT : SHORT_WAIT;
+    const wait = folders.length < MAX_CONNECTIONS ? WAIT : SHORT_WAIT;
     for (const folder of folders)
-      this.#follow(folder).catch((error: unknown) => this.failed(error));
+      this.#follow(folder, wait).catch((error: unknown) => this.failed(error));
     this.#reportIn(FIRST_REPORT_MS);
+    return this;
   }
 
   async put(folder: StoreFolder, name: string, value: string): Promise<void> {
@@ -101,8 +90,8 @@ class ConsulSession extends RegistrySession implements StoreSession {
     this.wrote(folder, name, undefined);
   }
 
-  async #follow(folder: StoreFolder): Promise<void> {
-    const path = `/v1/health/service/${encodeURIComponent(folder.path)}?wait=${this.#wait}`;
+  async #follow(folder: StoreFolder, wait: string): Promise<void> {
+    const path = `/v1/health/service/${encodeURIComponent(folder.path)}?wait=${wait}`;
     let index = 0;
     while (!this.isOver) {
       const { headers, content } = await this.client.read(

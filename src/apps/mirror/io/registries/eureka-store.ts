@@ -2,12 +2,7 @@ import type { Clock } from "../../../../shared/timing/clock.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
 import { repeatEvery } from "../../../../shared/timing/repeat.ts";
 import { serializeEurekaInstance } from "../../core/eureka-format.ts";
-import type {
-  ListableRegistry,
-  StoreFolder,
-  StoreListener,
-  StoreSession,
-} from "../../entry-store.ts";
+import type { ListableRegistry, StoreFolder, StoreSession } from "../../entry-store.ts";
 import { type RegistryAccess, RegistryClient } from "./registry-client.ts";
 import { RegistrySession } from "./registry-session.ts";
 
@@ -31,22 +26,17 @@ export function eurekaStore(access: RegistryAccess, clock: Clock): ListableRegis
       const client = new RegistryClient(access);
       return [...(await applications(client).finally(() => client.close())).keys()];
     },
-    open: (folders, listener) => new EurekaSession(access, clock, folders, listener),
+    open: (folders, listener) => new EurekaSession(access, clock, listener).start(folders),
   };
 }
 
 class EurekaSession extends RegistrySession implements StoreSession {
   protected readonly staleMs = OLD_ANSWERS_MS;
 
-  constructor(
-    access: RegistryAccess,
-    clock: Clock,
-    folders: readonly StoreFolder[],
-    listener: StoreListener,
-  ) {
-    super(access, clock, listener);
+  start(folders: readonly StoreFolder[]): this {
     this.#follow(folders).catch((error: unknown) => this.failed(error));
-    this.cancelRenewal = repeatEvery(clock, RENEW_MS, () => void this.#renew());
+    this.cancelRenewal = repeatEvery(this.clock, RENEW_MS, () => void this.#renew());
+    return this;
   }
 
   async put(folder: StoreFolder, name: string, value: string): Promise<void> {
