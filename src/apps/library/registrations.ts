@@ -61,13 +61,9 @@ export class OwnRegistrations {
     const { key } = local;
     if (this.#open.has(key)) throw alreadyRegistered(key);
     const shared = share();
-    const registration: Registration = new Registration(local, shared ?? this.#plane, (givenMs) => {
-      const budgetMs = givenMs ?? DRAIN_BUDGET_MS;
-      const listsUntilMs = this.#deps.clock.nowMs() + (givenMs ?? this.#listWaitMs);
-      return shared
-        ? this.#leave(registration, shared, budgetMs, listsUntilMs)
-        : this.#remove(registration, budgetMs, listsUntilMs);
-    });
+    const registration: Registration = new Registration(local, shared ?? this.#plane, (givenMs) =>
+      this.#remove(registration, shared, givenMs),
+    );
     this.#open.set(key, registration);
     try {
       if (shared !== undefined) await this.#waitForTurn(key, shared, signal);
@@ -151,50 +147,35 @@ export class OwnRegistrations {
     return promise;
   }
 
+  /** Of the workers that share an instance, only the last one drains it. */
   async #remove(
     { local }: Registration,
-    budgetMs: number,
-    listsUntilMs: number,
-  ): Promise<DrainReport | undefined> {
-    const report = await this.#drain(local, budgetMs, listsUntilMs);
-    await this.#forget(local.key, budgetMs);
-    return report;
-  }
-
-  async #leave(
-    { local }: Registration,
-    shared: SharedInstance,
-    budgetMs: number,
-    listsUntilMs: number,
+    shared: SharedInstance | undefined,
+    givenMs: number | undefined,
   ): Promise<DrainReport | undefined> {
     const { clock } = this.#deps;
+    const budgetMs = givenMs ?? DRAIN_BUDGET_MS;
     const deadlineMs = clock.nowMs() + budgetMs;
+    const deps = { ...this.#deps, listsUntilMs: clock.nowMs() + (givenMs ?? this.#listWaitMs) };
     const leftMs = (endMs = deadlineMs): number => Math.max(0, Math.round(endMs - clock.nowMs()));
     try {
-      const isLast = await shared.leave(budgetMs);
-      const report = isLast ? await this.#drain(local, leftMs(), listsUntilMs) : undefined;
+      const isLast = shared === undefined || (await shared.leave(budgetMs));
+      const report = isLast
+        ? await drainForRestart(this.#plane, local, deps, leftMs(), local.restartHoldMs ?? 0)
+        : undefined;
       // A worker that started during the drain brings the callers back to the port.
       const retireMs =
-        isLast && !shared.hasSuccessor
+        isLast && !shared?.hasSuccessor
           ? 0
-          : Math.min(RETIRE_MS, leftMs(Math.max(deadlineMs, listsUntilMs)));
+          : Math.min(RETIRE_MS, leftMs(Math.max(deadlineMs, deps.listsUntilMs)));
       await Promise.all([
-        shared.retireConnections(retireMs),
+        shared?.retireConnections(retireMs),
         this.#forget(local.key, budgetMs, retireMs),
       ]);
       return report;
     } finally {
-      shared.close();
+      shared?.close();
     }
-  }
-
-  #drain(
-    local: LocalInstance,
-    budgetMs: number,
-    listsUntilMs: number,
-  ): Promise<DrainReport | undefined> {
-    const deps = { ...this.#deps, listsUntilMs };
-    return drainForRestart(this.#plane, local, deps, budgetMs, local.restartHoldMs ?? 0);
   }
 
   /** Cancels the registration timeout, which must not outlive the response or the mesh. */
