@@ -1,3 +1,4 @@
+import { CACHING_READERS } from "../../../../../discovery/core/list-readers.ts";
 import type { ServiceKey } from "../../../../../shared/core/names.ts";
 import type { Random } from "../../../../../shared/core/random.ts";
 import type {
@@ -21,7 +22,6 @@ export interface DnsAnswerInputs {
 
 /** Scales SRV weights, because HAProxy divides them by 256 and rounds up (seen with version 2.6). */
 const WEIGHT_UNIT = 256;
-const MAX_WEIGHT = 65_535;
 
 /**
  * Answers a DNS question about a service, an instance or a zone.
@@ -78,7 +78,7 @@ function ofType(type: string, ips: readonly string[]): DnsRecord[] {
 
 function srvRecords(chosen: readonly DnsEndpoint[], zone: string): SrvRecord[] {
   const heaviest = chosen.reduce((most, { weight }) => Math.max(most, weight), 1);
-  const unit = Math.min(WEIGHT_UNIT, MAX_WEIGHT / heaviest);
+  const unit = Math.min(WEIGHT_UNIT, CACHING_READERS.dns.maxWeight / heaviest);
   const records = new Map<string, SrvRecord>();
   for (const { host, isIp, port, priority, weight } of chosen) {
     const target = isIp ? instanceDnsName(host, port, zone) : host;
