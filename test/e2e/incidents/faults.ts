@@ -243,7 +243,7 @@ export const FAULTS: Readonly<Record<string, Scenario>> = {
           backends: [{ subset: { version: NEXT_VERSION } }],
         });
       const service = pick(random, others).name;
-      return applyRoute(scene, `leads to ${service}`, { backends: [{ service }] });
+      return applyRoute(scene, `leads to ${service}`, { rules: [{ backends: [{ service }] }] });
     },
   },
   "short-timeout": {
