@@ -57,3 +57,14 @@ export function describeEvent({ kind, address, leaseMs, reason }: MeshEvent): Ev
 export function isProblemEvent(event: MeshEvent): boolean {
   return ["error", "warning"].includes(describeEvent(event).urgency);
 }
+
+/** @param of `service` as `NAMESPACE/NAME`, and an instance id. Each must match exactly, unless it is omitted. */
+export function isEventOf(
+  { namespace, service, instance }: Pick<MeshEvent, "namespace" | "service" | "instance">,
+  of: { readonly service?: string; readonly instance?: string },
+): boolean {
+  return (
+    (!of.service || of.service === `${namespace}/${service}`) &&
+    (!of.instance || of.instance === instance)
+  );
+}

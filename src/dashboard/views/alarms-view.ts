@@ -1,5 +1,6 @@
 import { h } from "preact";
 import { viewHref } from "../model/address.ts";
+import { sortedAlarms } from "../model/alarms.ts";
 import { formatCount } from "../model/format-stats.ts";
 import type { AdminPageBodies } from "../model/mesh.ts";
 import { formatMoment } from "../model/time-windows.ts";
@@ -11,7 +12,7 @@ export function AlarmsView({ report }: { report: AlarmReport | undefined }) {
   const title = h("div", { class: "bar" }, h("h1", {}, "Alarms"));
   if (report === undefined)
     return [title, h("p", { class: "quiet" }, "The list of alarms is not available.")];
-  const alarms = report.alarms.toSorted(byUrgency);
+  const alarms = sortedAlarms(report.alarms);
   const items = alarms.map(({ rule: id, startedAtMs, what, causedBy: _, ...alarm }) => {
     const finding = {
       ...alarm,
@@ -34,14 +35,6 @@ export function AlarmsView({ report }: { report: AlarmReport | undefined }) {
   ];
 }
 
-type FiringAlarm = AlarmReport["alarms"][number];
-
-/** Puts causes before effects, and errors before warnings. */
-function byUrgency(a: FiringAlarm, b: FiringAlarm): number {
-  const isEffect = ({ causedBy }: FiringAlarm): number => Number(causedBy !== undefined);
-  return a.severity.localeCompare(b.severity) || isEffect(a) - isEffect(b);
-}
-
 function channelLines({ channels, isSending }: AlarmReport): string[] {
   if (channels.length === 0)
     return [
@@ -56,9 +49,10 @@ function channelLines({ channels, isSending }: AlarmReport): string[] {
 
 /** Shows the firing alarms above every other view, so that no view looks healthy during an alarm. */
 export function AlarmsBanner({ alarms }: { alarms: AlarmReport["alarms"] }) {
-  const [first] = alarms.toSorted(byUrgency);
+  const [first] = sortedAlarms(alarms);
   if (first === undefined) return null;
-  return h("section", { class: `banner ${first.severity}` }, [
+  const hasError = alarms.some(({ severity }) => severity === "error");
+  return h("section", { class: `banner ${hasError ? "error" : "warning"}` }, [
     h(
       "h2",
       {},

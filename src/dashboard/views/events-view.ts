@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { instanceHref, type ViewAddress, viewHref } from "../model/address.ts";
-import { describeEvent, isProblemEvent } from "../model/events.ts";
+import { describeEvent, isEventOf, isProblemEvent } from "../model/events.ts";
 import { formatCount } from "../model/format-stats.ts";
 import { type MeshEvent, shortServiceName } from "../model/mesh.ts";
 import { searchFor } from "../model/search.ts";
@@ -19,12 +19,14 @@ const TROUBLE = "trouble";
 const TITLES = [["Time"], ["Event"], ["Service"], ["Instance"], ["Address"], ["Cause"]] as const;
 
 export function EventsView({ query }: { query: ViewAddress["query"] }) {
-  const { q: search = "", only = "" } = query;
+  const { q: search = "", only = "", service = "", instance = "" } = query;
+  const scope = [shortServiceName(service), instance].filter(Boolean).join(" / ");
   const { answer, problem } = usePolled("events", REFRESH_MS, `count=${ALL}`);
   const matches = searchFor(search);
   const shown = answer?.filter((event) => {
     const { word, cause } = describeEvent(event);
     return (
+      isEventOf(event, { service, instance }) &&
       matches(word, subjectOf(event), event.instance, event.address, cause) &&
       (only !== TROUBLE || isProblemEvent(event))
     );
@@ -34,6 +36,15 @@ export function EventsView({ query }: { query: ViewAddress["query"] }) {
       h("h1", {}, "Events"),
       answer && shown && h("p", { class: "summary" }, extentOf(shown.length, answer.length)),
       h("div", { class: "filters" }, [
+        scope !== "" &&
+          h("label", { class: "check" }, [
+            h("input", {
+              type: "checkbox",
+              checked: true,
+              onChange: () => changeQuery({ service: "", instance: "" }),
+            }),
+            `Only ${scope}`,
+          ]),
         h("label", { class: "check" }, [
           h("input", {
             type: "checkbox",

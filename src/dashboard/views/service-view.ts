@@ -152,7 +152,11 @@ function OneInstance({
         h("span", { class: "parent", "aria-hidden": "true" }, " / "),
         id,
       ]),
-      h("a", { href: viewHref(["events"], { q: `${name} ${id}` }) }, "Events of this instance"),
+      h(
+        "a",
+        { href: viewHref(["events"], { service: serviceKey(service), instance: id }) },
+        "Events of this instance",
+      ),
     ]),
     h(ConnectionsTable, { endpoints: endpoints.filter((one) => one.id === id) }),
     own === undefined
