@@ -171,7 +171,16 @@ function describe(
   const recovery = ` This last happened ${roughDuration(sinceLastFailureMs)} ago, and the ${scope ? "operation" : "service"} counts as recovered after ${missing}.`;
   const what = sinceLastFailureMs < EXPLAIN_AFTER_MS ? summary : summary + recovery;
   const evidence = { share, operation, cause, durationMs, sinceLastFailureMs };
-  return { what, evidence: scope ? { ...evidence, isOfOperation: true } : evidence };
+  if (!incident.isOfOperation) return { what, evidence };
+  const all = [incident, ...(incident.earlier ?? [])];
+  const operations = all.map((one) => ({ name: one.operation, share: one.failures / one.total }));
+  const others = operations.slice(1).map((one) => `${one.name} (${rounded(100 * one.share)} %)`);
+  const serviceShare = all.reduce((sum, one) => sum + (one.serviceShare ?? 0), 0);
+  return {
+    what:
+      others.length === 0 ? what : `${what} The problem also affects ${abbreviateList(others)}.`,
+    evidence: { ...evidence, share: Math.min(1, serviceShare), operations },
+  };
 }
 
 function rounded(value: number): number {

@@ -37,6 +37,16 @@ const ENDED = {
   sinceLastFailureMs: 45_000,
 };
 
+const OF_OPERATIONS = {
+  share: 0.04,
+  operation: "Pay",
+  cause: "500",
+  operations: [
+    { name: "Pay", share: 1 },
+    { name: "Export", share: 0.5 },
+  ],
+};
+
 test.each([
   [{}, "fine", ""],
   [{ healthy: 2, draining: 1 }, "notice", "1 draining"],
@@ -61,6 +71,11 @@ test.each([
     },
     "error",
     "50 % fail since the problem began",
+  ],
+  [
+    { alarms: [aProblem("service-errors", { evidence: OF_OPERATIONS })] },
+    "error",
+    "100 % of Pay requests fail since the problem began (500; also Export)",
   ],
   [{ hasEjected: true }, "notice", "callers have ejected an instance"],
   [{ attemptsFailedShare: 0.3 }, "notice", "30 % of attempts fail in the last 10–20 s"],

@@ -1,5 +1,5 @@
 import { droppedConnectionShare } from "./connections.ts";
-import { formatCount, formatFailures } from "./format-stats.ts";
+import { abbreviate, formatCount, formatFailures } from "./format-stats.ts";
 import { type AdminPageBodies, type ServiceOverview, serviceKey } from "./mesh.ts";
 import { compareNames } from "./sorting.ts";
 import { describeProblemWindow, RECENT_WINDOW } from "./time-windows.ts";
@@ -56,9 +56,17 @@ function alarmTroubles({ alarms = [] }: ServiceOverview): ProblemSummary[] {
   return alarms.flatMap(({ severity: urgency, rule, evidence }) => {
     if (rule === "service-without-endpoints") return [];
     if (evidence === undefined) return { urgency, text: `alarm ${rule}` };
-    const figure = formatFailures({ failedShare: evidence.share }, SHARE_WORDS[rule]);
+    const [first, ...others] = evidence.operations ?? [];
+    const words = [first && `of ${first.name} requests`, SHARE_WORDS[rule] ?? "fail"];
+    const failedShare = (first ?? evidence).share;
+    const figure = formatFailures({ failedShare }, words.filter(Boolean).join(" "));
     const share = `${figure} ${describeProblemWindow(evidence)}`;
-    const cause = evidence.cause.replace(/^refused by /, "") || evidence.operation;
+    const cause = [
+      evidence.cause.replace(/^refused by /, "") || (first ? "" : evidence.operation),
+      others.length > 0 && `also ${abbreviate(others.map(({ name }) => name))}`,
+    ]
+      .filter(Boolean)
+      .join("; ");
     return { urgency, text: cause === "" ? share : `${share} (${cause})` };
   });
 }

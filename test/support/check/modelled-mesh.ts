@@ -1,6 +1,7 @@
 /** Sends modelled requests through a call graph, and reports them to a real control plane on a fake clock. */
 import { onTestFinished } from "vitest";
 import type { Finding } from "../../../src/api/finding.ts";
+import { alarmPages } from "../../../src/apps/control-plane/alarms/alarm-views.ts";
 import { AlarmMonitor } from "../../../src/apps/control-plane/alarms/alarms.ts";
 import type { Alarm } from "../../../src/apps/control-plane/alarms/core/alarm.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
@@ -111,6 +112,10 @@ export class ModelledMesh {
       this.clock.advance(1_000);
       for (let i = 0; i < 3; i++) await null;
     }
+  }
+
+  metrics(): string {
+    return alarmPages(this.#monitor).metrics();
   }
 
   /** Returns the errors and warnings. */

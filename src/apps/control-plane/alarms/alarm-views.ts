@@ -29,7 +29,7 @@ function alarmMetrics({ alarms, problems, channels }: AlarmsReadModel): string {
   );
   text.gauge(
     "weir_service_alarm_ratio",
-    "One series for each active alarm about a service, with the most frequent operation and cause. The value is the affected share of the traffic, or 1 if the rule measures no share.",
+    "One series for each active alarm about a service, with the operation and cause that the alarm names first. The value is the affected share of the service's whole traffic, or 1 if the rule measures no share.",
     problems
       .filter(({ rule, isFiring }) => isFiring && rule.startsWith("service-"))
       .map(({ rule, subject, evidence }) => {
@@ -67,7 +67,7 @@ function alarmsPage({
   isSending,
 }: AlarmsReadModel): AdminPages["alarms"] {
   const latest = new Map(problems.map((problem) => [alarmKey(problem), problem]));
-  const shown = alarms.map((alarm) => {
+  const shown = alarms.map(({ operations: _, ...alarm }) => {
     const {
       what = alarm.what,
       isPresent = true,

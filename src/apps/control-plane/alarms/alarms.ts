@@ -16,7 +16,7 @@ import { AlarmFactsCollector, type AlarmFactsSource } from "./alarm-facts.ts";
 import { ALARM_RULES, withCauses } from "./alarm-rules.ts";
 import { buildAlarmReport } from "./alarm-views.ts";
 import { ChannelNotifier } from "./channel-notifier.ts";
-import { type Alarm, type AlarmProblem, alarmKey } from "./core/alarm.ts";
+import { type Alarm, type AlarmProblem, alarmKey, latestByKey } from "./core/alarm.ts";
 import { type AlarmRuleResults, AlarmTracker, type RuleSettings } from "./core/alarm-tracker.ts";
 import { MissingAgentTracker } from "./core/missing-agents.ts";
 import { AlarmSenderElection } from "./sending-replica.ts";
@@ -204,7 +204,8 @@ export class AlarmMonitor {
     }
     const { results, own } = this.#evaluate();
     this.#ownProblems = own;
-    this.#tracker.observe(results, nowMs, wallMs);
+    const sent = [...(this.#toldBefore?.values() ?? this.channels.map((one) => one.announced))];
+    this.#tracker.observe(results, nowMs, wallMs, sent.flat());
     this.#hasPolled = true;
     const wasSending = this.isSending;
     this.isSending = this.#sender.shouldSend(plane.admin.cluster());
@@ -272,11 +273,11 @@ export class AlarmMonitor {
   }
 
   #adopt(told: ReadonlyMap<string, readonly Alarm[]>, nowMs: number): void {
-    for (const channel of this.channels) {
-      const alarms = told.get(channel.key) ?? told.get(channel.name) ?? [];
-      channel.adopt(alarms);
-      for (const alarm of alarms) this.#tracker.adopt(alarm, nowMs);
-    }
+    const sent = this.channels.flatMap((channel) =>
+      channel.adopt(told.get(channel.key) ?? told.get(channel.name) ?? []),
+    );
+    // A channel may still have an alarm that was replaced at the others.
+    for (const alarm of latestByKey(sent).values()) this.#tracker.adopt(alarm, nowMs);
   }
 
   #hear({
@@ -312,13 +313,14 @@ export class AlarmMonitor {
     const unknownNames = this.#traffic.unknownNames();
     const emptyServices = this.#traffic.emptyServices();
     const firing = this.#alarmsToSave;
+    const versionOf = (alarm: Alarm) => [alarmKey(alarm), alarm.startedAtMs, alarm.severity];
     const keys = JSON.stringify([
-      firing.map(alarmKey),
+      firing.map(versionOf),
       [...unknownNames, ...emptyServices].map((one) => [
         one.name,
         Math.floor(one.lastCallAtMs / RECURRING_SAVE_MS),
       ]),
-      Array.from(told, ([name, alarms]) => [name, alarms.map(alarmKey)]),
+      Array.from(told, ([name, alarms]) => [name, alarms.map(versionOf)]),
       incidents.map((one) => [
         one.service,
         one.symptom,

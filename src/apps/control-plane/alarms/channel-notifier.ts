@@ -35,6 +35,7 @@ export class ChannelNotifier {
   #changedAtMs: number | undefined;
   #notBeforeMs = 0;
   #sendingSinceMs: number | undefined;
+  #sending: readonly Alarm[] = [];
   /** The keys of the alarms that are waiting for the receiver, rather than for the grouping delay. */
   readonly #undelivered = new Set<string>();
   readonly #backoff = new Backoff(ALWAYS_MAX_DELAY, RETRY);
@@ -69,9 +70,19 @@ export class ChannelNotifier {
     return [...this.#told.values()];
   }
 
-  /** Marks alarms that another replica sent as already sent. */
-  adopt(alarms: readonly Alarm[]): void {
-    this.#told = byKey([...this.alarms, ...alarms]);
+  /** The alarms that the receiver has got, or is getting. */
+  get announced(): Alarm[] {
+    return [...this.alarms, ...this.#sending];
+  }
+
+  /**
+   * Marks alarms that another replica sent as already sent.
+   * @returns those that this replica has not sent, or has sent with an earlier start
+   */
+  adopt(alarms: readonly Alarm[]): Alarm[] {
+    const news = alarms.filter((alarm) => this.#isNews(alarm));
+    this.#told = byKey([...this.alarms, ...news]);
+    return news;
   }
 
   /** Forgets which alarms were sent, because that record is outdated once another replica has been the sender. */
@@ -113,12 +124,13 @@ export class ChannelNotifier {
     const whole = { cluster, wallMs: clock.wallMs(), started, resolved, ongoing };
     const notice = fittingPart(whole, channel);
     this.#noteUndelivered(started);
-    void this.#send(notice, notice === whole);
+    const replaced = notice.started.flatMap((alarm) => this.#told.get(alarmKey(alarm)) ?? []);
+    void this.#send({ ...notice, replaced }, notice === whole);
   }
 
   #isNews(alarm: Alarm): boolean {
     const told = this.#told.get(alarmKey(alarm));
-    return told === undefined || (told.isOfOperation === true && alarm.isOfOperation !== true);
+    return told === undefined || alarm.startedAtMs > told.startedAtMs;
   }
 
   #noteUndelivered(alarms: readonly Alarm[]): void {
@@ -146,7 +158,9 @@ export class ChannelNotifier {
   async #send(notice: AlarmNotice, isWhole: boolean): Promise<void> {
     const { channel, clock, log, signal } = this.#options;
     this.#sendingSinceMs = clock.nowMs();
+    this.#sending = notice.started;
     const result = await channel.send(notice, signal);
+    this.#sending = [];
     this.#sendingSinceMs = undefined;
     if (result.isSent) this.#sent(notice, isWhole);
     else if (signal?.aborted)

@@ -7,6 +7,7 @@ import {
 import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
+import { SUCCESS_RESULT } from "../../../shared/core/request-outcome.ts";
 import { NO_CONNECTIONS } from "../../../telemetry/core/connection-counts.ts";
 
 const MACHINES = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"] as const;
@@ -92,6 +93,33 @@ test("an old alarm about one operation does not hide a later outage", async () =
       what: expect.not.stringContaining("for POST /pay"),
     }),
   );
+});
+
+test("an old alarm about one operation does not hide the failure of another", async () => {
+  const { mesh } = await aMesh({ shop: [] });
+  const run = async (seconds: number, ...failing: string[]) => {
+    for (let i = 0; i < seconds; i++) {
+      const requests = Object.entries({ Browse: 950, Export: 10, Pay: 30 }).map(
+        ([operation, count]) => ({
+          ...(failing.includes(operation) ? SERVER_ERROR : SUCCESS_RESULT),
+          ...{ operation, count, endpoint: "shop-0", latency: [], latencySumMs: 0 },
+        }),
+      );
+      mesh.plane.traffic.reported({ ...aTrafficReport({ service: "shop" }), requests });
+      await mesh.run(1);
+    }
+  };
+  mesh.perSecond = 0;
+  await run(600, "Export");
+  await run(150, "Export", "Pay");
+  const what = expect.stringMatching(/^100 % of requests for Pay failed.*Export \(100 %\)/);
+  expect(await mesh.findings()).toMatchObject([{ what }]);
+  expect(mesh.sent).toMatchObject([
+    { what: expect.stringContaining("for Export") },
+    { what: expect.stringMatching(/for Pay failed.*Export/) },
+  ]);
+  const [, ratio] = /^weir_service_alarm_ratio\{.*"Pay".*\} (.*)$/m.exec(mesh.metrics()) ?? [];
+  expect(Number(ratio)).toBeCloseTo(40 / 990, 3);
 });
 
 test("a database that was retired long ago is not blamed for a new problem", async () => {

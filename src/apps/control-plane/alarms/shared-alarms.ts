@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { PathEvidence } from "../../../telemetry/core/health/machine-paths.ts";
 import { fromJsonBytes } from "../topic.ts";
-import { type Alarm, type AlarmProblem, alarmKey } from "./core/alarm.ts";
+import { type Alarm, type AlarmProblem, alarmKey, latestByKey } from "./core/alarm.ts";
 import type { MissingAgentsReport } from "./core/missing-agents.ts";
 import { sharedPathSchema } from "./shared-paths.ts";
 import {
@@ -25,7 +25,7 @@ const alarm = problem.extend({
   severity: z.enum(["error", "warning"]),
   why: z.string(),
   startedAtMs: z.number(),
-  isOfOperation: z.boolean().optional(),
+  operations: z.array(z.string()).readonly().optional(),
 });
 
 export const alarmsSchema = z.object({
@@ -41,6 +41,8 @@ export const alarmsSchema = z.object({
   paths: z.array(sharedPathSchema).optional(),
   alarms: z.array(alarm),
   told: z.record(z.string(), z.array(z.string())).optional(),
+  /** For each channel, the alarms that it has sent in place of their replacements in `alarms`. */
+  outdated: z.record(z.string(), z.array(alarm)).optional(),
 });
 
 export interface SharedAlarmState extends MissingAgentsReport {
@@ -68,7 +70,11 @@ export function toAlarmsMessage({
   paths = [],
   ...shared
 }: SharedAlarmState): AlarmsMessage {
-  const alarms = new Map([...(told?.values() ?? [])].flat().map((one) => [alarmKey(one), one]));
+  const alarms = latestByKey([...(told?.values() ?? [])].flat());
+  const outdated = [...(told ?? [])].flatMap(([name, ones]) => {
+    const old = ones.filter((one) => one.startedAtMs !== alarms.get(alarmKey(one))?.startedAtMs);
+    return old.length === 0 ? [] : [[name, old.slice(0, MAX_ITEMS)] as const];
+  });
   const keys = told && Array.from(told, ([name, ones]) => [name, ones.map(alarmKey)]);
   return {
     replica: shared.replica,
@@ -83,6 +89,7 @@ export function toAlarmsMessage({
     ...(paths.length > 0 && { paths: [...paths] }),
     alarms: [...alarms.values()].slice(0, MAX_ITEMS),
     ...(keys && { told: Object.fromEntries(keys) }),
+    ...(outdated.length > 0 && { outdated: Object.fromEntries(outdated) }),
   };
 }
 
@@ -95,15 +102,17 @@ export function decodeAlarms(bytes: Uint8Array): SharedAlarmState | undefined {
 export function fromAlarmsMessage({
   alarms,
   told,
+  outdated = {},
   departed = [],
   ...rest
 }: AlarmsMessage): SharedAlarmState {
   const shared = { ...rest, departed };
   if (told === undefined) return shared;
-  const byKey = new Map(alarms.map((one) => [alarmKey(one), one]));
-  const lists = Object.entries(told).map(([name, keys]): [string, Alarm[]] => [
-    name,
-    keys.flatMap((key) => byKey.get(key) ?? []),
-  ]);
+  const lists = Object.entries(told).map(([name, keys]): [string, Alarm[]] => {
+    const byKey = new Map(
+      [...alarms, ...(outdated[name] ?? [])].map((one) => [alarmKey(one), one]),
+    );
+    return [name, keys.flatMap((key) => byKey.get(key) ?? [])];
+  });
   return { ...shared, told: new Map(lists) };
 }

@@ -29,6 +29,8 @@ export const sharedIncidentSchema = z
     /** For the symptom `slow`, the latency threshold that the requests exceeded. */
     aboveMs: z.number().optional(),
     usualPauseMs: z.number().optional(),
+    /** For one operation, the share of the service's requests that its failures make up. */
+    serviceShare: z.number().optional(),
   })
   .refine(({ failures, total }) => failures <= total);
 

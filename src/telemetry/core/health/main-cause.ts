@@ -48,5 +48,6 @@ export interface TrafficEvidence extends FailureCause {
   /** The period that `share` covers. It ended `sinceLastFailureMs` ago. */
   readonly durationMs: number;
   readonly sinceLastFailureMs: number;
-  readonly isOfOperation?: boolean | undefined;
+  /** Set if the problem is limited to these operations, newest first. Each share is of the operation's own requests. */
+  readonly operations?: readonly { readonly name: string; readonly share: number }[] | undefined;
 }

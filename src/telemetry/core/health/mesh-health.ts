@@ -12,7 +12,7 @@ import {
 /** How long an idle service that does not exist is kept. After a restart, its instances may still register again. */
 const MISSING_SERVICE_KEPT_MS = 600_000;
 
-export interface ServiceIncident extends TrafficIncident {
+export interface ServiceIncident extends Omit<TrafficIncident, "earlier"> {
   readonly service: ServiceKey;
   readonly symptom: TrafficSymptom;
 }
@@ -48,13 +48,20 @@ export class MeshHealth {
 
   /** @param exists omits the services that no longer exist, so that replicas do not keep passing their incidents on */
   incidents(exists: (key: ServiceKey) => boolean, nowMs: number): ServiceIncident[] {
-    return [...this.#services].flatMap(([service, health]) => {
+    const all = [...this.#services].flatMap(([service, health]) => {
       const incidents = exists(service) ? health.incidents(nowMs) : {};
       return TRAFFIC_SYMPTOMS.flatMap((symptom) => {
         const incident = incidents[symptom];
         return incident === undefined ? [] : { ...incident, service, symptom };
       });
     });
+    // The further operations of a service come last, because only the start of a long list is shared.
+    return [
+      ...all.map(({ earlier: _, ...incident }) => incident),
+      ...all.flatMap(({ earlier = [], service, symptom }) =>
+        earlier.map((incident) => ({ ...incident, service, symptom })),
+      ),
+    ];
   }
 
   /** Continues the incidents of another replica, or those that this replica saved before its restart. */

@@ -34,7 +34,12 @@ const SAMPLES = { min: 3, max: 50 };
 /** Delays that last for about this long become the usual latency. */
 const RELEARN_MS = 1_800_000;
 
+/** An operation's share of the traffic is the mean of about the last 50 reports that contain the operation. */
+const SHARE_DECAY = 0.98;
+
 export interface OperationIncident extends Incident, FailureCause {
+  /** The share of the whole service's requests that the operation's failures make up. */
+  readonly serviceShare?: number | undefined;
   readonly usualPauseMs?: number | undefined;
 }
 
@@ -51,6 +56,10 @@ class Operation {
   unjudged = 0;
   /** About the number of requests in the last two minutes. */
   recent = 0;
+  /** The operation's latest requests, and the service's requests in the same time. They do not fade between rare calls. */
+  readonly traffic = { own: 0, all: 0 };
+  /** The service's request count when `traffic` was last updated. */
+  countedUpTo: number | undefined;
   usualMs = 0;
   samples = 0;
   failures: Map<OperationSymptom, OperationFailures> | undefined;
@@ -60,6 +69,7 @@ class Operation {
 export class OperationHealth {
   readonly #operations = new Map<string, Operation>();
   readonly #toleratedShare: (symptom: OperationSymptom) => number;
+  #requestCount = 0;
 
   constructor(toleratedShare: (symptom: OperationSymptom) => number) {
     this.#toleratedShare = toleratedShare;
@@ -68,7 +78,9 @@ export class OperationHealth {
   /** @param rows the report of one second */
   record(rows: readonly RequestCount[], nowMs: number): void {
     const called: Operation[] = [];
+    const countBefore = this.#requestCount;
     for (const row of rows) {
+      this.#requestCount += row.count;
       // The paths of a vulnerability scan must not fill the table.
       const operation =
         row.outcome === "client_error"
@@ -80,7 +92,13 @@ export class OperationHealth {
       if (row.outcome === "success") learnLatency(operation, row, nowMs);
       else this.#noteFailure(operation, row, nowMs);
     }
-    for (const operation of called) this.#judge(operation, nowMs);
+    for (const operation of called) {
+      const { traffic, unjudged, countedUpTo = countBefore } = operation;
+      traffic.own = traffic.own * SHARE_DECAY + unjudged;
+      traffic.all = traffic.all * SHARE_DECAY + this.#requestCount - countedUpTo;
+      operation.countedUpTo = this.#requestCount;
+      this.#judge(operation, nowMs);
+    }
   }
 
   /** Counts the requests of a row that took much longer than their operation usually does. */
@@ -91,22 +109,28 @@ export class OperationHealth {
     return Math.min(row.count, countSlowerThan(row, delayedAboveMs(operation)));
   }
 
-  /** Returns the incident of the operation with the most failures. */
-  incident(symptom: OperationSymptom, nowMs: number): OperationIncident | undefined {
-    let worst: OperationIncident | undefined;
-    for (const { failures } of this.#operations.values()) {
-      const record = failures?.get(symptom);
+  /** Returns the incident of each operation. The newest comes first, so that an old incident hides no new one. */
+  incidents(symptom: OperationSymptom, nowMs: number): OperationIncident[] {
+    const incidents: OperationIncident[] = [];
+    for (const operation of this.#operations.values()) {
+      const record = operation.failures?.get(symptom);
       if (record === undefined) continue;
       const incident = record.evidence.incident(this.#toleratedShare(symptom), nowMs);
       if (incident === undefined) continue;
       // An operation that is no longer called gets no successes that could prove its recovery.
       if (!record.series.isOngoing(ALARM_WINDOW_MS, nowMs)) record.evidence.end();
-      else if (incident.failures > (worst?.failures ?? 0)) {
+      else {
         const { usualPauseMs } = record.series.series(nowMs);
-        worst = { ...incident, ...record.causes.main, usualPauseMs };
+        const serviceShare = (incident.failures / incident.total) * this.#trafficShare(operation);
+        incidents.push({ ...incident, ...record.causes.main, usualPauseMs, serviceShare });
       }
     }
-    return worst;
+    const ageOf = (one: Incident): number => Math.round(one.durationMs + one.sinceLastFailureMs);
+    return incidents.sort((a, b) => ageOf(a) - ageOf(b));
+  }
+
+  #trafficShare({ traffic, countedUpTo = this.#requestCount }: Operation): number {
+    return traffic.own / Math.max(1, traffic.all + this.#requestCount - countedUpTo);
   }
 
   /** See `FailureEvidence.adopt`. */
@@ -117,6 +141,12 @@ export class OperationHealth {
     const { evidence, causes, series } = this.#failuresOf(operation, symptom, nowMs);
     if (!evidence.adopt(incident, nowMs)) return;
     const { failures: count, sinceLastFailureMs: sinceLastMs, usualPauseMs = 0 } = incident;
+    if (operation.countedUpTo === undefined && incident.serviceShare) {
+      // The adopted share weighs as much as one request, so that this replica's own counts soon replace it.
+      operation.traffic.own = 1;
+      operation.traffic.all = count / incident.total / incident.serviceShare;
+      operation.countedUpTo = this.#requestCount;
+    }
     causes.add([{ ...incident, count: 1 }]);
     series.adopt({ count, sinceLastMs, usualPauseMs }, nowMs);
   }

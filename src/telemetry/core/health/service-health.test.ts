@@ -5,6 +5,7 @@ import {
 } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { NO_CONNECTIONS } from "../connection-counts.ts";
 import { EMPTY_OUTBOUND, type OutboundTraffic, type RequestCount } from "../traffic-report.ts";
+import { MeshHealth } from "./mesh-health.ts";
 import { ServiceHealth } from "./service-health.ts";
 
 const THRESHOLDS = { failed: 5, refused: 10, abandoned: 10, broken: 10, slow: 2_000 };
@@ -156,6 +157,31 @@ test.each([
     expect(health.incidents(17_000)[symptom]).toBeUndefined();
   },
 );
+
+test("a peer takes over every failing operation, with its share of the service's requests", () => {
+  const mesh = new MeshHealth(THRESHOLDS);
+  const failed = { outcome: "server_error", cause: "500", count: 1 } as const;
+  const row = { endpoint: "a", latency: [], latencySumMs: 0 };
+  for (let second = 0; second < 3_600; second++) {
+    const requests: RequestCount[] = [
+      { ...row, operation: "Browse", outcome: "success", cause: "", count: 99 },
+      ...(second % 100 === 0 ? [{ ...row, ...failed, operation: "Export" }] : []),
+      second < 3_590
+        ? { ...row, operation: "Pay", outcome: "success", cause: "", count: 1 }
+        : { ...row, ...failed, operation: "Pay" },
+    ];
+    mesh.record({ ...EMPTY_OUTBOUND, namespace: "a", service: "b", requests }, second * 1_000);
+  }
+  const peer = new MeshHealth(THRESHOLDS);
+  peer.adopt(
+    mesh.incidents(() => true, 3_600_000),
+    3_600_000,
+  );
+  expect(peer.incidents(() => true, 3_600_000)).toMatchObject([
+    { operation: "Pay", serviceShare: expect.closeTo(0.01, 4) },
+    { operation: "Export", serviceShare: expect.closeTo(0.0001, 5) },
+  ]);
+});
 
 test("a brief fault of a busy operation is no incident", () => {
   const health = new ServiceHealth(THRESHOLDS);

@@ -28,6 +28,10 @@ export interface TrafficIncident extends Incident, FailureCause {
   readonly usualPauseMs?: number | undefined;
   /** Whether the counts cover only `operation`, because the service's total is within its threshold. */
   readonly isOfOperation?: boolean | undefined;
+  /** For one operation, the share of the whole service's requests that its failures make up. */
+  readonly serviceShare?: number | undefined;
+  /** The incidents of other operations, which began earlier. */
+  readonly earlier?: readonly TrafficIncident[] | undefined;
 }
 
 export type TrafficIncidents = Readonly<Partial<Record<TrafficSymptom, TrafficIncident>>>;
@@ -129,8 +133,10 @@ export class ServiceHealth {
     incidents.broken &&= { ...incidents.broken, usualPauseMs };
     for (const symptom of OPERATION_SYMPTOMS) {
       if (incidents[symptom] !== undefined) this.#operations.discard(symptom);
-      const incident = this.#operations.incident(symptom, nowMs);
-      if (incident !== undefined) incidents[symptom] = { ...incident, isOfOperation: true };
+      const [newest, ...earlier] = this.#operations
+        .incidents(symptom, nowMs)
+        .map((incident) => ({ ...incident, isOfOperation: true }));
+      if (newest !== undefined) incidents[symptom] = { ...newest, earlier };
     }
     return incidents;
   }

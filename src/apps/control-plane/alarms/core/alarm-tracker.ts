@@ -1,5 +1,6 @@
-import { type Alarm, type AlarmProblem, type AlarmSeverity, alarmKey } from "./alarm.ts";
+import { type Alarm, type AlarmProblem, alarmKey, latestByKey } from "./alarm.ts";
 import type { AlarmRule } from "./alarm-rule.ts";
+import { ProblemScope } from "./problem-scope.ts";
 
 /** How long a problem without an alarm stays tracked while undetected. Statistics fluctuate at low traffic. */
 const PENDING_GAP_MS = 20_000;
@@ -7,7 +8,7 @@ const PENDING_GAP_MS = 20_000;
 /** An alarm does not stand for a problem that began more than this much later, so that an old alarm hides no new outage. */
 const SAME_INCIDENT_MS = 300_000;
 
-/** The most affected services that the text of an alarm names. */
+/** The most affected services, and the most operations, that an alarm names. */
 const MAX_NAMED = 20;
 
 export interface RuleSettings {
@@ -26,7 +27,7 @@ export interface AlarmRuleResults {
 }
 
 export interface TrackedProblem
-  extends Omit<Alarm, "startedAtMs">,
+  extends Omit<Alarm, "startedAtMs" | "operations">,
     Pick<AlarmProblem, "evidence" | "causedBy" | "affects"> {
   readonly isFiring: boolean;
   /** Whether the last poll found the problem. */
@@ -40,8 +41,8 @@ interface Entry {
   alarm: Alarm | undefined;
   /** The entry whose alarm reports this one's incident, so that this one's alarm is not sent. */
   coveredBy?: Entry | undefined;
-  /** When the problem was last limited to one operation. */
-  narrowAtMs?: number;
+  readonly scope: ProblemScope;
+  firedAtMs?: number;
 }
 
 export interface AlarmTrackerOptions<Facts> {
@@ -52,12 +53,17 @@ export interface AlarmTrackerOptions<Facts> {
   readonly resolveAfterMs: number;
 }
 
-/** Raises an alarm when a problem persists, and resolves it after the problem is absent for `resolveAfterMs`. */
+/**
+ * Raises an alarm when a problem persists, and resolves it after the problem is absent for `resolveAfterMs`. When the
+ * problem spreads, an alarm with a later start replaces the former one. The severity never changes once it was sent.
+ */
 export class AlarmTracker<Facts> {
   #options: AlarmTrackerOptions<Facts>;
   #rules: ReadonlyMap<string, AlarmRule<Facts>> = new Map();
   readonly #entries = new Map<string, Entry>();
   #lookedAtMs = 0;
+  /** The alarms that a receiver had at the last poll, which fixes their severity. */
+  #sent: ReadonlyMap<string, Alarm> = new Map();
 
   constructor(options: AlarmTrackerOptions<Facts>) {
     this.#options = options;
@@ -105,7 +111,7 @@ export class AlarmTracker<Facts> {
     const tracker = new AlarmTracker(this.#options);
     // The earlier time marks an active alarm as ended unless `results` still show its problem.
     for (const alarm of this.alarms) tracker.adopt(alarm, -1);
-    tracker.observe(results, 0, 0);
+    tracker.observe(results, 0, 0, this.alarms);
     return tracker.problems;
   }
 
@@ -124,106 +130,131 @@ export class AlarmTracker<Facts> {
     return { problems, unjudged };
   }
 
-  observe({ problems, unjudged }: AlarmRuleResults, nowMs: number, wallMs: number): void {
+  /** @param sent the alarms that a receiver has got, or is getting */
+  observe(
+    { problems, unjudged }: AlarmRuleResults,
+    nowMs: number,
+    wallMs: number,
+    sent: readonly Alarm[] = [],
+  ): void {
     this.#lookedAtMs = nowMs;
+    this.#sent = latestByKey(sent);
     for (const problem of problems) this.#found(problem, nowMs, wallMs);
     for (const [key, entry] of this.#entries) {
-      if (entry.alarm !== undefined && unjudged.includes(entry.problem.rule)) entry.seenMs = nowMs;
+      if (entry.alarm !== undefined && unjudged.includes(entry.problem.rule)) {
+        entry.seenMs = nowMs;
+        entry.scope.keep(nowMs);
+      }
       const gapMs = entry.alarm === undefined ? PENDING_GAP_MS : this.#options.resolveAfterMs;
       if (entry.seenMs < nowMs && nowMs - entry.seenMs >= gapMs) this.#entries.delete(key);
     }
     const present = problems.flatMap((problem) => this.#entries.get(alarmKey(problem)) ?? []);
     const incidents = Map.groupBy(present, ({ problem }) => problem.causedBy ?? alarmKey(problem));
-    for (const [key, entries] of incidents)
-      this.#chooseAlarm(this.#entries.get(key), entries, nowMs, wallMs);
+    for (const [key, entries] of incidents) {
+      const cause = this.#entries.get(key);
+      const effects = entries.filter((entry) => entry !== cause && entry.alarm !== undefined);
+      if (cause !== undefined) this.#followEffects(cause, effects, nowMs, wallMs);
+      this.#chooseAlarms(cause, effects, nowMs);
+    }
+    // This also reaches the entries that belong to no incident of this poll, because they are paused.
+    for (const entry of this.#entries.values()) entry.coveredBy = this.#validCover(entry);
   }
 
-  /** Lets one alarm stand for an incident. The cause's alarm fires with the first alarm of an effect. */
-  #chooseAlarm(
-    cause: Entry | undefined,
-    entries: readonly Entry[],
-    nowMs: number,
-    wallMs: number,
-  ): void {
-    const firing = entries.filter(({ alarm }) => alarm !== undefined);
-    if (firing.length === 0) return;
-    if (cause !== undefined && cause.alarm === undefined) {
-      const isError = firing.some(({ alarm }) => alarm?.severity === "error");
-      this.#fire(cause, wallMs - (nowMs - cause.sinceMs), isError ? "error" : undefined);
-    }
-    const sent: Entry[] = [];
-    const isSent = (entry: Entry): number => Number(entry.coveredBy === undefined);
-    for (const entry of new Set(
-      [cause ?? [], firing.sort((a, b) => isSent(b) - isSent(a))].flat(),
-    )) {
+  /** Fires a cause as soon as an effect fires. An unsent warning becomes an error if it can then stand for an error. */
+  #followEffects(cause: Entry, effects: readonly Entry[], nowMs: number, wallMs: number): void {
+    if (effects.some(({ firedAtMs }) => cause.alarm === undefined || firedAtMs === nowMs))
+      this.#fireIfLasted(cause, 0, nowMs, wallMs);
+    if (cause.alarm?.severity !== "warning" || this.#sent.has(alarmKey(cause.alarm))) return;
+    const raised = { ...cause.alarm, severity: "error" } as const;
+    if (effects.some(({ alarm }) => alarm?.severity === "error" && covers(raised, alarm)))
+      cause.alarm = raised;
+  }
+
+  /** Lets as few alarms as possible stand for an incident, preferring the cause and then those that stood for it before. */
+  #chooseAlarms(cause: Entry | undefined, effects: readonly Entry[], nowMs: number): void {
+    const chosen = new Set<Entry>();
+    const isCovered = (entry: Entry): number => Number(entry.coveredBy !== undefined);
+    const ordered = effects.toSorted((a, b) => isCovered(a) - isCovered(b));
+    for (const entry of new Set([cause ?? [], ordered].flat())) {
       // An effect may take a little longer to end than its cause, and is no news until the cause's alarm is resolved.
-      const { coveredBy: former } = entry;
-      const isEnding =
-        former !== undefined &&
-        former.seenMs < nowMs &&
-        this.#entries.get(alarmKey(former.problem)) === former;
-      entry.coveredBy =
-        sent.find((other) => covers(other.alarm, entry.alarm)) ?? (isEnding ? former : undefined);
-      if (entry.coveredBy === undefined) sent.push(entry);
+      const former = this.#validCover(entry);
+      const ending = former !== undefined && former.seenMs < nowMs ? former : undefined;
+      entry.coveredBy = chosen.values().find((one) => covers(one.alarm, entry.alarm)) ?? ending;
+      chosen.add(entry.coveredBy ?? entry);
     }
+  }
+
+  /** An alarm stands for another only while it is active, and while the other has not outgrown it. */
+  #validCover({ coveredBy: cover, alarm }: Entry): Entry | undefined {
+    const isActive = cover !== undefined && this.#entries.get(alarmKey(cover.problem)) === cover;
+    return isActive && covers(cover.alarm, alarm) ? cover : undefined;
   }
 
   /** Takes over an alarm that another replica sent. The alarm then resolves like a local alarm. */
   adopt(alarm: Alarm, nowMs: number): void {
-    const known = this.#entries.get(alarmKey(alarm));
-    if (known === undefined) {
-      const entry = { problem: alarm, sinceMs: nowMs, seenMs: nowMs, alarm };
-      this.#entries.set(alarmKey(alarm), entry);
-    } else {
-      known.alarm = alarm;
-    }
+    const entry = this.#entries.getOrInsert(alarmKey(alarm), newEntry(alarm, nowMs));
+    entry.scope.adopt(alarm.operations, entry.alarm !== undefined, nowMs);
+    entry.alarm = alarm;
   }
 
   #found(problem: AlarmProblem, nowMs: number, wallMs: number): void {
     const rule = this.#rules.get(problem.rule);
     if (rule === undefined) return;
     const key = alarmKey(problem);
-    const known = this.#entries.get(key);
-    if (problem.isMuted === true && known?.alarm === undefined) {
+    if (problem.isMuted === true && this.#entries.get(key)?.alarm === undefined) {
       this.#entries.delete(key);
       return;
     }
-    const entry = known ?? { problem, sinceMs: nowMs, seenMs: nowMs, alarm: undefined };
-    this.#entries.set(key, entry);
+    const entry = this.#entries.getOrInsertComputed(key, () => newEntry(problem, nowMs));
     entry.problem = problem;
     entry.seenMs = nowMs;
-    const isNarrow = problem.evidence?.isOfOperation === true;
-    if (isNarrow) entry.narrowAtMs = nowMs;
-    // The alarm about one operation fires again when the whole service has had the problem for the usual time.
-    const hasSpread = entry.alarm?.isOfOperation === true && !isNarrow;
-    const lastedMs = nowMs - ((hasSpread ? entry.narrowAtMs : undefined) ?? entry.sinceMs);
-    if ((entry.alarm === undefined || hasSpread) && lastedMs >= this.#forMs(rule))
-      this.#fire(entry, wallMs - lastedMs);
+    const { resolveAfterMs } = this.#options;
+    entry.scope.observe(operationsOf(problem), nowMs, {
+      pendingMs: PENDING_GAP_MS,
+      announcedMs: Math.max(SAME_INCIDENT_MS, resolveAfterMs),
+      remainderMs: resolveAfterMs,
+    });
+    this.#fireIfLasted(entry, this.#forMs(rule), nowMs, wallMs);
   }
 
-  /** @param severity overrides the rule's severity */
-  #fire(entry: Entry, startedAtMs: number, severity?: AlarmSeverity): void {
-    const { rule: id, subject, what, fix, evidence, affects = [] } = entry.problem;
+  /** Fires if the problem, or a part of it that its alarm has not announced, has lasted for `forMs`. */
+  #fireIfLasted(entry: Entry, forMs: number, nowMs: number, wallMs: number): void {
+    const { problem, alarm: former, scope } = entry;
+    const { rule: id, subject, what, fix, affects = [] } = problem;
     const rule = this.#rules.get(id);
-    if (rule === undefined) return;
+    const sinceMs = former === undefined ? entry.sinceMs : scope.newsSinceMs(nowMs);
+    if (rule === undefined || sinceMs === undefined || nowMs - sinceMs < forMs) return;
     const more = affects.length > MAX_NAMED ? ` and ${affects.length - MAX_NAMED} more` : "";
     const effects =
       affects.length === 0 ? "" : ` This affects ${affects.slice(0, MAX_NAMED).join(", ")}${more}.`;
+    const operations = operationsOf(problem)?.slice(0, MAX_NAMED);
+    const startedAtMs = Math.round(wallMs - (nowMs - sinceMs));
+    scope.announce(nowMs);
+    entry.firedAtMs = nowMs;
     entry.alarm = {
       rule: id,
       subject,
       what: what + effects,
       fix,
-      severity: severity ?? rule.severity,
+      severity: (former ?? this.#sent.get(alarmKey(problem)) ?? rule).severity,
       why: rule.why,
-      startedAtMs: Math.round(startedAtMs),
-      ...(evidence?.isOfOperation && { isOfOperation: true }),
+      // Channels recognize a replacement by its later start, also if the clock was set back.
+      startedAtMs: former ? Math.max(startedAtMs, former.startedAtMs + 1) : startedAtMs,
+      ...(operations && { operations }),
     };
   }
 
   #forMs({ id, forMs }: AlarmRule<Facts>): number {
     return this.#options.settings[id]?.forMs ?? forMs;
   }
+}
+
+function newEntry(problem: AlarmProblem, nowMs: number): Entry {
+  return { problem, sinceMs: nowMs, seenMs: nowMs, alarm: undefined, scope: new ProblemScope() };
+}
+
+function operationsOf({ evidence }: AlarmProblem): string[] | undefined {
+  return evidence?.operations?.map(({ name }) => name);
 }
 
 /** An error is never covered by a warning, which some channels do not receive. */

@@ -32,8 +32,8 @@ export interface Alarm extends Omit<AlarmProblem, "isMuted" | "evidence" | "caus
   readonly why: string;
   /** When the problem began, in milliseconds since 1970. */
   readonly startedAtMs: number;
-  /** Set if the problem was limited to one operation of the service. */
-  readonly isOfOperation?: boolean | undefined;
+  /** Set if the problem was limited to these operations of the service. */
+  readonly operations?: readonly string[] | undefined;
 }
 
 export interface AlarmNotice {
@@ -43,8 +43,16 @@ export interface AlarmNotice {
   readonly resolved: readonly Alarm[];
   /** Alarms that were sent earlier and are still active. */
   readonly ongoing: readonly Alarm[];
+  /** Alarms that were sent earlier, and whose place an alarm in `started` takes. Their problem has not ended. */
+  readonly replaced?: readonly Alarm[];
 }
 
 export function alarmKey({ rule, subject }: Pick<AlarmProblem, "rule" | "subject">): string {
   return `${rule} ${subject}`;
+}
+
+/** Returns, for each key, the alarm that has replaced the others. */
+export function latestByKey(alarms: readonly Alarm[]): Map<string, Alarm> {
+  const oldestFirst = alarms.toSorted((a, b) => a.startedAtMs - b.startedAtMs);
+  return new Map(oldestFirst.map((alarm) => [alarmKey(alarm), alarm]));
 }

@@ -7,7 +7,7 @@ const NOT_ENDED = "0001-01-01T00:00:00Z";
 
 /** Builds an Alertmanager webhook body (version 4). Like Alertmanager, it includes alarms that were already sent. */
 export function alertmanagerBody({ cluster, wallMs, ...notice }: AlarmNotice): string {
-  const { started, resolved, ongoing } = notice;
+  const { started, resolved, ongoing, replaced = [] } = notice;
   const alertOf = (alarm: Alarm, endedAtMs?: number) => ({
     status: endedAtMs === undefined ? "firing" : "resolved",
     labels: labelsOf(alarm, cluster),
@@ -20,7 +20,9 @@ export function alertmanagerBody({ cluster, wallMs, ...notice }: AlarmNotice): s
       .padStart(16, "0"),
   });
   const firing = [...started, ...ongoing].map((alarm) => alertOf(alarm));
-  const alerts = [...firing, ...resolved.map((alarm) => alertOf(alarm, wallMs))];
+  const ended = (alarms: readonly Alarm[]) => alarms.map((alarm) => alertOf(alarm, wallMs));
+  // A replaced alarm comes first, so that a receiver which only compares fingerprints is left with a firing alert.
+  const alerts = [...ended(replaced), ...firing, ...ended(resolved)];
   return JSON.stringify({
     version: "4",
     groupKey: `{}:{cluster="${cluster}"}`,
