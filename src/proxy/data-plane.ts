@@ -47,7 +47,7 @@ import { SessionAffinity, type SessionTokenSigner } from "./request/sessions.ts"
 import { settingsFor } from "./settings.ts";
 import { AccessLog } from "./telemetry/access-log.ts";
 import { BackupMoveReporter } from "./telemetry/backup-move-reporter.ts";
-import { TrafficReporter, withoutOperations } from "./telemetry/traffic-reporter.ts";
+import { soleSource, TrafficReporter, withoutOperations } from "./telemetry/traffic-reporter.ts";
 import { directUplink, type Uplink, type UplinkFactory } from "./uplink.ts";
 import { AllowedSockets } from "./upstream/allowed-sockets.ts";
 import { poolKey } from "./upstream/attempt-target.ts";
@@ -66,8 +66,8 @@ export interface DataPlaneDependencies extends StreamDependencies {
   readonly portBlocker?: PortBlocker | undefined;
   /** Opens the link to the control plane. Default: this process opens its own Watch stream. */
   readonly openUplink?: UplinkFactory | undefined;
-  /** Returns the calling service, for cases in which another process registers the instances. */
-  readonly source?: (() => string) | undefined;
+  /** Returns the calling services, for cases in which another process registers the instances. */
+  readonly sources?: (() => readonly string[]) | undefined;
   readonly prober: Prober;
   readonly tunnelProber?: ViaAgentProber;
   readonly handshakeProber?: ViaAgentProber;
@@ -138,7 +138,7 @@ export class DataPlane {
 
   /** Returns this process's own service as a caller, `NAMESPACE/SERVICE`; `""` if it is unknown. */
   readonly caller = (): string => {
-    this.#caller ??= this.#certifiedService() ?? this.#source();
+    this.#caller ??= this.#certifiedService() ?? soleSource(this.#sources());
     return this.#caller;
   };
 
@@ -289,7 +289,7 @@ export class DataPlane {
     this.#cancelTraffic = repeatTogether(clock, TRAFFIC_MS, () => {
       const served = this.#options.takeServed?.() ?? [];
       const callers = this.security?.secondPassed() ?? [];
-      const sent = this.#traffic.take(this.table.upstreams(), this.#gateway() ?? this.#source());
+      const sent = this.#traffic.take(this.table.upstreams(), this.#gateway() ?? this.#sources());
       if (!this.connection.isConnected) onReportsDropped(served.length);
       const all = [...sent, ...served, ...callers];
       this.#watch?.reportTraffic(
@@ -557,17 +557,14 @@ export class DataPlane {
   }
 
   /** Returns the name under which a gateway reports traffic: its Route's name, unless a service has that name. */
-  #gateway(): string | undefined {
+  #gateway(): [string] | undefined {
     const { gatewayRoute: key } = this.#options;
-    return key && this.table.entry(key)?.set.endpoints().length === 0 ? key : undefined;
+    return key && this.table.entry(key)?.set.endpoints().length === 0 ? [key] : undefined;
   }
 
-  /** Returns the calling service if all local instances belong to one service, otherwise `""`. */
-  #source(): string {
-    if (this.#deps.source !== undefined) return this.#deps.source();
-    const services = new Set(this.#ownServices());
-    const [first = ""] = services;
-    return services.size === 1 ? first : "";
+  /** Returns the services that may be making this process's calls. They are sorted, so that equal agents report alike. */
+  #sources(): readonly string[] {
+    return [...new Set(this.#deps.sources?.() ?? this.#ownServices())].sort();
   }
 
   #subscribe(): void {

@@ -17,6 +17,9 @@ const MIN_FOLLOWED_SHARE = 0.1;
 /** Connections that send without a reply explain a problem if they fell silent at most this long before it began. */
 const UNANSWERED = { minSeconds: 3, maxLeadMs: 30_000 };
 
+/** The calls of a shared agent explain the problem of one of its services only if both began about together. */
+const MAX_ONSET_GAP_MS = 60_000;
+
 /** The service at which a chain of failures begins, and how its callers notice the fault. */
 export interface Origin {
   readonly service: ServiceEvidence;
@@ -24,13 +27,17 @@ export interface Origin {
   readonly fault?: CallFault | undefined;
   /** Set if some of the origin's own calls go badly. It lists the origin and the services in a cycle with it. */
   readonly cycle?: readonly string[] | undefined;
+  /** Whether the chain includes calls that another service of the caller's agent may have made. */
+  readonly isUnsure?: boolean | undefined;
 }
 
-interface Dependency {
+interface Dependency extends Pick<Origin, "isUnsure"> {
   readonly service: ServiceEvidence;
   readonly fault: CallFault;
   /** The bad calls as a share of the caller's bad requests. */
   readonly share: number;
+  /** For the calls of a shared agent, the number of its services whose problem they could explain. */
+  readonly claimants?: number;
 }
 
 /** Returns the origin of each service's bad requests, by the service's name. */
@@ -43,37 +50,35 @@ class CallGraph {
   /** The dependencies that explain each service's bad requests, the largest first. */
   readonly #dependencies = new Map<ServiceEvidence, readonly Dependency[]>();
   readonly #withBadCalls = new Set<ServiceEvidence>();
-  readonly #reached = new Map<
-    ServiceEvidence,
-    ReadonlyMap<ServiceEvidence, CallFault | undefined>
-  >();
+  readonly #reached = new Map<ServiceEvidence, ReadonlyMap<ServiceEvidence, Origin>>();
 
   constructor(services: readonly ServiceEvidence[]) {
-    const calls = services.flatMap((callee) => callee.callers.map((edge) => ({ callee, edge })));
-    const bySource = Map.groupBy(calls, ({ edge }) => edge.source);
+    const byName = new Map(services.map((service) => [service.name, service]));
+    const links = services.flatMap((callee) =>
+      callee.callers.flatMap((edge) => linksOf(callee, edge, byName)),
+    );
+    const byCaller = Map.groupBy(links, ({ caller }) => caller);
     for (const caller of services) {
-      const all = (bySource.get(caller.name) ?? [])
-        .filter(({ callee }) => callee !== caller)
-        .map(({ callee, edge }) => dependencyOf(caller, callee, edge))
-        .filter(({ share }) => share >= MIN_FOLLOWED_SHARE)
-        .sort(
-          (a, b) => suspicionOf(b) - suspicionOf(a) || a.service.name.localeCompare(b.service.name),
-        );
+      const possible = byCaller.get(caller) ?? [];
+      const known = possible.filter(({ isUnsure }) => !isUnsure);
+      const all = (totalShare(known) >= MIN_EXPLAINED_SHARE ? known : possible).sort(
+        (a, b) => suspicionOf(b) - suspicionOf(a) || a.service.name.localeCompare(b.service.name),
+      );
       if (all.length > 0) this.#withBadCalls.add(caller);
       this.#dependencies.set(caller, totalShare(all) >= MIN_EXPLAINED_SHARE ? all : []);
     }
   }
 
   originOf(start: ServiceEvidence): Origin {
-    for (const service of this.#reachedFrom(start).keys()) {
+    for (const { service, isUnsure } of this.#reachedFrom(start).values()) {
       // A refusal never reaches the service, so the service's own dependencies have no part in it.
       const [main] = this.#dependenciesOf(service);
-      if (main !== undefined && endsChain(main.fault)) return main;
+      if (main !== undefined && endsChain(main.fault)) return after(isUnsure, main);
       if (!this.#isDeadEnd(service)) continue;
       const members = [...this.#reachedFrom(service).keys()];
       const origin = this.#leastExplained(members) ?? service;
       const cycle = this.#withBadCalls.has(origin) ? members.map(({ name }) => name) : undefined;
-      return { service: origin, fault: this.#reachedFrom(start).get(origin), cycle };
+      return { ...this.#reachedFrom(start).get(origin), service: origin, cycle };
     }
     return { service: start };
   }
@@ -95,7 +100,11 @@ class CallGraph {
 
   /** In a cycle, every service has failing calls. The origin fails more requests than its calls account for. */
   #leastExplained(cycle: readonly ServiceEvidence[]): ServiceEvidence | undefined {
-    const explained = (one: ServiceEvidence): number => totalShare(this.#dependenciesOf(one));
+    const explained = (one: ServiceEvidence): number =>
+      this.#dependenciesOf(one).reduce(
+        (sum, { share, claimants = 1 }) => sum + share / claimants,
+        0,
+      );
     // Delays overlap, so they cannot be counted off. A service that keeps every caller waiting does so by itself.
     const alwaysLate = cycle.filter(
       ({ calls }) => shareOf(calls.delayed) + shareOf(calls.lost) >= NEARLY_ALL,
@@ -105,20 +114,49 @@ class CallGraph {
     )[0];
   }
 
-  /** Returns `start` and the services that its failures lead to, depth first, with the fault by which each was reached. */
-  #reachedFrom(start: ServiceEvidence): ReadonlyMap<ServiceEvidence, CallFault | undefined> {
+  /** Returns `start` and the services that its failures lead to, depth first, with the way in which each was reached. */
+  #reachedFrom(start: ServiceEvidence): ReadonlyMap<ServiceEvidence, Origin> {
     return this.#reached.getOrInsertComputed(start, () => {
-      const reached = new Map<ServiceEvidence, CallFault | undefined>();
+      const reached = new Map<ServiceEvidence, Origin>();
       const waiting: Origin[] = [{ service: start }];
       for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
         if (reached.has(next.service)) continue;
-        reached.set(next.service, next.fault);
+        reached.set(next.service, next);
         const onward = this.#dependenciesOf(next.service).filter(({ fault }) => !endsChain(fault));
-        waiting.push(...onward.reverse());
+        for (const one of onward.reverse()) waiting.push(after(next.isUnsure, one));
       }
       return reached;
     });
   }
+}
+
+/** Continues a chain of calls, which is only as certain as its least certain link. */
+function after(wasUnsure: boolean | undefined, { service, fault, isUnsure }: Dependency): Origin {
+  return { service, fault, isUnsure: wasUnsure || isUnsure };
+}
+
+/** Returns the callers whose bad requests these calls can explain. */
+function linksOf(
+  callee: ServiceEvidence,
+  edge: CallerEvidence,
+  byName: ReadonlyMap<string, ServiceEvidence>,
+): (Dependency & { readonly caller: ServiceEvidence })[] {
+  const isUnsure = edge.sources.length > 1;
+  const links = edge.sources
+    .flatMap((name) => byName.get(name) ?? [])
+    .filter((caller) => caller !== callee)
+    .map((caller) => ({ ...dependencyOf(caller, callee, edge), caller, isUnsure }))
+    .filter(({ share }) => share >= MIN_FOLLOWED_SHARE)
+    .filter(({ caller, fault }) => !isUnsure || beganTogether(caller, callee, edge.calls[fault]));
+  return links.map((link) => ({ ...link, claimants: links.length }));
+}
+
+function beganTogether(caller: ServiceEvidence, callee: ServiceEvidence, calls: Streak): boolean {
+  // No call reaches the closed port of a TCP service that is down, so only the registry knows when it failed.
+  const onsetMs = onsetOf(callee) || callee.lastChangeAgoMs;
+  return [calls.sinceFirstMs || undefined, onsetMs].some(
+    (agoMs = Infinity) => Math.abs(agoMs - onsetOf(caller)) <= MAX_ONSET_GAP_MS,
+  );
 }
 
 function endsChain(fault: CallFault): boolean {

@@ -17,6 +17,8 @@ export interface ServiceVerdict {
   readonly service: ServiceEvidence;
   /** Where the service's problem starts. */
   readonly cause: Cause;
+  /** Whether the link to the cause rests on calls that another service of the same agent may have made. */
+  readonly isUnsure?: boolean | undefined;
   /** Set only if the problem starts at the service itself. */
   readonly own?: OwnProblem | undefined;
 }
@@ -59,11 +61,12 @@ export function findCauses(evidence: MeshEvidence): MeshCauses {
   const verdictOf = (service: ServiceEvidence): ServiceVerdict => {
     const origin = origins.get(service.name) ?? { service };
     const { name } = origin.service;
+    const { isUnsure } = origin;
     if (origin.fault === "refused" && origin.service.incidents.refused)
-      return { service, cause: { subject: name, isRefusal: true } };
+      return { service, isUnsure, cause: { subject: name, isRefusal: true } };
     const place = placeOf(origin.service, own.get(name), network);
-    if (place !== undefined) return { service, cause: { subject: place } };
-    if (origin.service !== service) return { service, cause: { subject: name } };
+    if (place !== undefined) return { service, isUnsure, cause: { subject: place } };
+    if (origin.service !== service) return { service, isUnsure, cause: { subject: name } };
     const culprits = own.get(name)?.culprits;
     const serving = service.instances.filter(({ id, state }) => id !== "" && state !== "gone");
     const suspects = culprits?.isNarrow ? culprits.instances : serving;

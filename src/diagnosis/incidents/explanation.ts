@@ -11,12 +11,13 @@ import type { InstanceEvidence } from "./evidence.ts";
 export function explainProblem({ causes }: MeshFacts, subject: string): string {
   const verdict = causes?.services.get(subject);
   if (verdict === undefined) return "";
-  const { own, cause } = verdict;
+  const { own, cause, isUnsure } = verdict;
   if (own !== undefined) return culpritsText(own.culprits) + circumstancesText(own);
-  if (cause.isRefusal)
-    return ` The likely cause is that the mesh refuses calls to ${cause.subject}.`;
   const article = /^(network|machine) /.test(cause.subject) ? "the " : "";
-  return ` The likely cause is ${article}${cause.subject}.`;
+  const named = `${cause.isRefusal ? "that the mesh refuses calls to " : article}${cause.subject}`;
+  return isUnsure
+    ? ` The cause may be ${named}, but several services share the agent that made the failing calls.`
+    : ` The likely cause is ${named}.`;
 }
 
 /** Like `explainProblem`, for a problem that only a resource can cause. @param onsetMs how long ago it began */

@@ -19,7 +19,13 @@ export function causesFirst(findings: readonly Finding[], facts: MeshFacts): Fin
     const level = Math.min(...members.map(({ severity }) => SEVERITIES.indexOf(severity)));
     const causedBy = { id: first.id, subject: first.subject };
     return {
-      rank: [level, Number(isPaused(incident, facts)), -affects.length, directnessOf(first.id)],
+      rank: [
+        level,
+        Number(isPaused(incident, facts)),
+        -affects.length,
+        directnessOf(first.id),
+        -badCallsOf(first, facts),
+      ],
       findings: [
         {
           ...first,
@@ -32,6 +38,12 @@ export function causesFirst(findings: readonly Finding[], facts: MeshFacts): Fin
   });
   ranked.sort((a, b) => a.rank.map((value, i) => value - (b.rank[i] ?? 0)).find(Boolean) ?? 0);
   return [...ranked.flatMap((incident) => incident.findings), ...ended];
+}
+
+/** Each failure of a victim needs a bad call, so this puts the cause first even if its callers have no name. */
+function badCallsOf({ subject }: Finding, { causes }: MeshFacts): number {
+  const calls = causes?.services.get(subject)?.service.calls;
+  return calls ? calls.errors.weight + calls.lost.weight + calls.slow.weight : 0;
 }
 
 function isPaused({ members }: Incident<Finding>, { causes }: MeshFacts): boolean {

@@ -191,7 +191,7 @@ test("a failed attempt that a retry hides is reported once, with its cause", () 
   const reporter = new TrafficReporter();
   const retried = () =>
     reporter
-      .take([service], "")
+      .take([service], [])
       .flatMap(({ endpoints }) => endpoints.flatMap((one) => one.retried ?? []));
   path.handle(new ScriptedExchange(["reset", "responded"]));
   expect(retried()).toEqual([{ outcome: "no_response", cause: "reset", count: 1 }]);

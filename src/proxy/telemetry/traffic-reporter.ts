@@ -6,6 +6,7 @@ import { type ConnectionCounts, connectionsSince } from "../../telemetry/core/co
 import { RequestRows } from "../../telemetry/core/request-rows.ts";
 import type { InboundCounter } from "../../telemetry/core/served-counter.ts";
 import {
+  asPossibleSources,
   EMPTY_INBOUND,
   type EndpointTraffic,
   type ServiceTraffic,
@@ -26,19 +27,19 @@ export class TrafficReporter {
   readonly #connections = new WeakMap<AttemptStats, ConnectionCounts>();
 
   /**
-   * @param source the service on whose behalf the requests were sent; `""` if unknown
+   * @param sources the services on whose behalf the requests may have been sent
    * @returns the traffic of services with new or in-flight requests
    */
-  take(services: Iterable<UpstreamService>, source: string): ServiceTraffic[] {
+  take(services: Iterable<UpstreamService>, sources: readonly string[]): ServiceTraffic[] {
     const report: ServiceTraffic[] = [];
     for (const service of services) {
-      const traffic = this.#of(service, source);
+      const traffic = this.#of(service, sources);
       if (traffic !== undefined) report.push(traffic);
     }
     return report;
   }
 
-  #of(service: UpstreamService, source: string): ServiceTraffic | undefined {
+  #of(service: UpstreamService, sources: readonly string[]): ServiceTraffic | undefined {
     const { stats, key } = service;
     const former = this.#services.get(service) ?? NOTHING;
     const { retries, unavailable, ended } = stats;
@@ -53,7 +54,8 @@ export class TrafficReporter {
       ...splitServiceKey(key),
       isServed: false,
       seconds: 1,
-      source,
+      source: soleSource(sources),
+      possibleSources: asPossibleSources(sources),
       endpoints: this.#endpointsOf(loads, stats),
       requests,
       hadInstances: stats.begun > 0,
@@ -88,6 +90,11 @@ export class TrafficReporter {
       ejectedBy: load.ejection === undefined ? 0 : 1,
     };
   }
+}
+
+/** Returns the calling service if only one is possible, otherwise `""`. */
+export function soleSource(sources: readonly string[]): string {
+  return (sources.length === 1 && sources[0]) || "";
 }
 
 /** Returns the traffic that a local instance served since the last call, as zero or one report. */

@@ -79,6 +79,8 @@ export interface OutboundTraffic extends CommonTraffic {
   readonly isServed: false;
   /** The calling service, as `NAMESPACE/SERVICE`. It is `""` if the agent serves no service or several. */
   readonly source: string;
+  /** Set if the agent serves several services, any of which may have made the calls. It is more exact than `source`. */
+  readonly possibleSources?: readonly string[] | undefined;
   readonly retries: number;
   /** The number of requests for which no endpoint was available. */
   readonly unavailable: number;
@@ -99,6 +101,14 @@ export interface InboundTraffic extends CommonTraffic {
 }
 
 export type ServiceTraffic = OutboundTraffic | InboundTraffic;
+
+/** A longer list of possible callers says too little about the real one. */
+const MAX_POSSIBLE_SOURCES = 16;
+
+/** Returns `services` as the value of `possibleSources`. */
+export function asPossibleSources(services: readonly string[]): readonly string[] | undefined {
+  return services.length > 1 && services.length <= MAX_POSSIBLE_SOURCES ? services : undefined;
+}
 
 export function isToUnknownService(
   traffic: ServiceTraffic,

@@ -36,7 +36,7 @@ export class TrafficTally {
   add(traffic: ServiceTraffic, keepsInstances = true): void {
     const side = traffic.isServed
       ? "served"
-      : `${traffic.isUnknown ? "unknown" : "from"} ${traffic.source}`;
+      : `${traffic.isUnknown ? "unknown" : "from"} ${traffic.source} ${traffic.possibleSources ?? ""}`;
     const key = `${traffic.late ? "late" : traffic.seconds} ${side} ${traffic.namespace}/${traffic.service}`;
     const sum = this.#services.getOrInsertComputed(
       key,

@@ -13,6 +13,7 @@ import { halfBucketsOf, LATENCY_BUCKET_COUNT, toWholeBuckets } from "../core/lat
 import { clampReportSeconds } from "../core/report-batcher.ts";
 import { requestsFromAttempts } from "../core/request-rows.ts";
 import {
+  asPossibleSources,
   EMPTY_INBOUND,
   EMPTY_OUTBOUND,
   type EndpointTraffic,
@@ -52,6 +53,7 @@ function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
       beganAgoMs: uint32(Math.round(traffic.late.beganAgoMs)),
       endedAgoMs: uint32(Math.round(traffic.late.endedAgoMs)),
     },
+    possibleSources: [...(fields.possibleSources ?? [])],
     retries: uint32(fields.retries),
     unavailable: uint32(fields.unavailable),
     requests: traffic.requests.map((row) => ({
@@ -121,6 +123,7 @@ function outboundFromWire(message: ServiceMessage): OutboundTraffic {
     late: message.late,
     requests: requestsIn(message, endpoints),
     source: message.source,
+    possibleSources: asPossibleSources(message.possibleSources),
     retries: message.retries,
     unavailable: message.unavailable,
     hadInstances: message.hadInstances,
@@ -220,7 +223,7 @@ export const trafficCodec: TrafficCodec = {
     for (const sum of sums) {
       const otherRows = sum.isServed
         ? sum.callers.flatMap(({ id, grpcPaths = [] }) => (grpcPaths.length > 1 ? grpcPaths : id))
-        : sum.routes;
+        : [...sum.routes, ...(sum.possibleSources ?? [])];
       const connectionRows = sum.endpoints.filter(({ connections }) => connections);
       const size = sum.endpoints.reduce(
         (rows, { retried }) => rows + 1 + (retried?.length ?? 0),

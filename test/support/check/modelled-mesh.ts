@@ -53,9 +53,11 @@ export class ModelledMesh {
   readonly sent: Alarm[] = [];
   fault: ModelledFault = () => undefined;
   perSecond = 5;
+  /** Whose calls an agent reports: those of its one service, of all services on its machine, or of unknown services. */
+  agents: "own" | "shared" | "nameless" = "own";
   readonly #calls: Readonly<Record<string, readonly string[]>>;
   readonly #random: () => number;
-  readonly #monitor: AlarmMonitor;
+  readonly monitor: AlarmMonitor;
   readonly #reports = new Map<string, Report>();
 
   /** @param calls the services that each service calls for one request. Clients outside the mesh call every service. */
@@ -74,13 +76,13 @@ export class ModelledMesh {
       groupWaitMs: 10_000,
       name: "weir",
     };
-    this.#monitor = new AlarmMonitor({
+    this.monitor = new AlarmMonitor({
       ...settings,
       plane: this.plane,
       clock: this.clock,
       log: quietLog,
     });
-    onTestFinished(this.#monitor.start());
+    onTestFinished(this.monitor.start());
     onTestFinished(() => void this.plane.stop());
   }
 
@@ -121,7 +123,7 @@ export class ModelledMesh {
   /** Returns the errors and warnings. */
   async findings(namespace = ""): Promise<Finding[]> {
     const question = { namespace, clientVersion: "", serverAddress: "", commandFlags: "" };
-    return (await this.#monitor.diagnose(question)).findings.filter(
+    return (await this.monitor.diagnose(question)).findings.filter(
       ({ severity }) => severity !== "info",
     );
   }
@@ -174,6 +176,15 @@ export class ModelledMesh {
       .end(result.outcome === "client_error" ? "client_error" : outcome, ms);
   }
 
+  #sourceOf({ service, machine }: ModelledCall["from"]) {
+    if (service === "" || this.agents === "nameless") return { source: "" };
+    const residents = this.instances.filter((one) => one.machine === machine);
+    const names = [...new Set(residents.map((one) => `default/${one.service}`))].sort();
+    return this.agents === "shared" && names.length > 1
+      ? { source: "", possibleSources: names }
+      : { source: `default/${service}` };
+  }
+
   #report(): void {
     for (const {
       call: { from, to },
@@ -186,11 +197,7 @@ export class ModelledMesh {
         inFlight: 0,
         ejectedBy: 0,
       }));
-      const names = {
-        namespace: "default",
-        service: to.service,
-        source: from.service && `default/${from.service}`,
-      };
+      const names = { namespace: "default", service: to.service, ...this.#sourceOf(from) };
       this.plane.traffic.reported(
         { ...EMPTY_OUTBOUND, ...names, endpoints, requests: requests.all },
         `${from.machine}:40000`,

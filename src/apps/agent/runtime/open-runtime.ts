@@ -220,7 +220,7 @@ export async function openProxy(
       runtime.cache.hasPredecessor() ||
       (await Promise.all(addresses.map(isPortInUse))).includes(true),
     openUplink: workers?.openUplink,
-    source: caller && (() => caller),
+    sources: caller && (() => [caller]),
     workers,
   });
   cleanup.defer(() => proxy.adminListeners.close());

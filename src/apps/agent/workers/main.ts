@@ -30,7 +30,7 @@ import { TapForwarder } from "./forwarded-tap.ts";
 import type { ToPrimary, ToWorker, WorkerQuery, WorkerResponses } from "./messages.ts";
 import { PrimaryLink } from "./primary-link.ts";
 import { ProcessPermits } from "./process-permits.ts";
-import { callerServiceOf, type WorkerSettings, workerPlanOf } from "./settings.ts";
+import { callerServicesOf, type WorkerSettings, workerPlanOf } from "./settings.ts";
 import { WorkerIdentity } from "./worker-identity.ts";
 
 type Message = ToWorker<WorkerSettings>;
@@ -123,14 +123,14 @@ async function start({
   );
   const tap = new TapForwarder(clock, (records) => send({ type: "tapped", records }));
   let link: PrimaryLink | undefined;
-  let source = "";
+  let sources: readonly string[] = [];
   const proxy = new MeshProxy(config, traits, {
     ...ALONE,
     ...sending,
     softwareVersion,
     log,
     tap,
-    source: () => source,
+    sources: () => sources,
     openUplink(options) {
       link = new PrimaryLink(options, send);
       return link;
@@ -151,7 +151,7 @@ async function start({
       .map((spec) => ({ ...spec, address: addresses.get(spec.key) ?? spec.address }));
     await proxy.prepare(workerPlanOf(settings), specs, change);
     change.onCommit(() => {
-      source = callerServiceOf(plan);
+      sources = callerServicesOf(plan);
       for (const { instance } of plan.instances ?? []) proxy.plane.allowSocket(instance.address);
     });
   };

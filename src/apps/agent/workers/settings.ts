@@ -17,10 +17,7 @@ export function workerPlanOf({ plan, id }: AppliedProxyPlan): ProxyPlan {
   return { ...plan, instances: [], config: { ...plan.config, id, subscribeAll: false } };
 }
 
-/** The service that requests come from, if all instances belong to one service. */
-export function callerServiceOf({ instances = [] }: ProxyPlan): string {
-  const [first = "", ...others] = new Set(
-    instances.map(({ instance }) => `${instance.namespace}/${instance.service}`),
-  );
-  return others.length === 0 ? first : "";
+/** The services that requests may come from. */
+export function callerServicesOf({ instances = [] }: ProxyPlan): string[] {
+  return instances.map(({ instance }) => `${instance.namespace}/${instance.service}`);
 }

@@ -25,7 +25,11 @@ import type { ReplicaAddress } from "../../../shared/grpc/client/destination.ts"
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { AgentTapResponse } from "../../../telemetry/core/tap/tap.ts";
-import type { InboundTraffic, ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
+import {
+  asPossibleSources,
+  type InboundTraffic,
+  type ServiceTraffic,
+} from "../../../telemetry/core/traffic-report.ts";
 import { type MirrorRecords, parseMirrorTask } from "../mirrors/mirror-records.ts";
 import { WatchAccessDecisions } from "../rights/decisions.ts";
 import type { Guard } from "../rights/guard.ts";
@@ -209,13 +213,17 @@ class GuardedWatch implements WatchSession {
     return endpoints.length + requests.length === 0 && callers.every(({ id }) => isOwn(id));
   }
 
-  /** Replaces the report's source with the caller's own service, unless the caller may register that source. */
+  /** Replaces the report's source with the caller's own services, unless the caller may register that source. */
   #withOwnSource(traffic: ServiceTraffic): ServiceTraffic {
     const { rules } = this.#guard.rights;
     if (rules === undefined || traffic.isServed) return traffic;
-    const claimed = traffic.source as ServiceKey;
-    if (claimed !== "" && this.#guard.may(this.#caller, "register", claimed)) return traffic;
-    return { ...traffic, source: rules.profileOf(this.#caller).services[0] ?? "" };
+    const isOwn = (name: string): boolean =>
+      name !== "" && this.#guard.may(this.#caller, "register", name as ServiceKey);
+    const { source, possibleSources: claimed } = traffic;
+    if (claimed === undefined && isOwn(source)) return traffic;
+    const { services } = rules.profileOf(this.#caller);
+    const possibleSources = claimed?.every(isOwn) ? claimed : asPossibleSources(services);
+    return { ...traffic, source: services[0] ?? "", possibleSources };
   }
 
   /** Needs no access check, because the session ignores rate limit demand for services the agent does not watch. */

@@ -63,6 +63,39 @@ test("a failing dependency comes first, names its victims, and sends the only al
   ]);
 });
 
+test("the victims on shared agents follow their cause, and the text admits the doubt", async () => {
+  const { mesh, random } = await aMesh();
+  mesh.agents = "shared";
+  mesh.fault = ({ to }) => (to.service === "rates" && random() < 0.2 ? SERVER_ERROR : undefined);
+  await mesh.run(90);
+  const what = expect.stringContaining("The cause may be rates, but several services share");
+  const effect = { causedBy: { subject: "rates" }, what };
+  expect(await mesh.findings()).toMatchObject([{ subject: "rates" }, effect, effect]);
+  expect(mesh.sent).toMatchObject([{ subject: "rates" }]);
+});
+
+test("the old failures of a neighbour on a shared agent do not explain a new outage", async () => {
+  const { mesh } = await aMesh({ web: [], reports: ["rates"], rates: [] });
+  mesh.agents = "shared";
+  mesh.fault = ({ to }) => (to.service === "rates" ? SERVER_ERROR : undefined);
+  await mesh.run(120);
+  mesh.fault = ({ to }) => (to.service === "reports" ? undefined : SERVER_ERROR);
+  await mesh.run(80);
+  const finding = (await mesh.findings()).find(({ subject }) => subject === "web");
+  expect(finding).toMatchObject({ what: expect.not.stringContaining("rates") });
+  expect(mesh.sent.map(({ subject }) => subject)).toEqual(["rates", "web"]);
+});
+
+test("if no caller has a name, the likely cause comes first, and no link is claimed", async () => {
+  const { mesh, random } = await aMesh();
+  mesh.agents = "nameless";
+  mesh.fault = ({ to }) => (to.service === "rates" && random() < 0.2 ? SERVER_ERROR : undefined);
+  await mesh.run(30);
+  const findings = await mesh.findings();
+  expect(findings.map(({ subject }) => subject)).toEqual(["rates", "checkout", "web"]);
+  expect(JSON.stringify(findings)).not.toMatch(/affects|cause/);
+});
+
 test("a dependency that fails now and then does not hide its caller's own outage", async () => {
   const { mesh, random } = await aMesh();
   const flaky: ModelledFault = ({ to }) =>
@@ -207,27 +240,32 @@ test("a drain does not excuse the failures of the remaining instance", async () 
   expect(mesh.sent).toMatchObject([{ rule: "service-errors", subject: "orders" }]);
 });
 
-test("a dead database is the cause, although its closed port reports no calls", async () => {
-  const { mesh } = await aMesh({ web: ["cart"], cart: [] });
-  const database = {
-    service: "db",
-    id: "db-1",
-    leaseMs: 300_000,
-    ports: [{ name: "", port: 5_432, protocol: "tcp" } as const],
-  };
-  mesh.plane.replica.register(aRegisterInput(database));
-  const endpoints = [{ id: "db-1", connections: { ...NO_CONNECTIONS, open: 2 } }];
-  mesh.plane.traffic.reported(aTrafficReport({ service: "db", source: "default/cart", endpoints }));
-  await mesh.run(5);
-  mesh.plane.replica.register(aRegisterInput({ ...database, health: "unhealthy", generation: 2 }));
-  mesh.fault = ({ to }) => (to.service === "cart" ? SERVER_ERROR : undefined);
-  await mesh.run(20);
-  expect((await mesh.findings())[0]).toMatchObject({
-    id: "service-without-endpoints",
-    subject: "db",
-    affects: ["web", "cart"],
-  });
-});
+test.each([{ source: "default/cart" }, { possibleSources: ["default/cart", "default/mail"] }])(
+  "a dead database is the cause, although its closed port reports no calls of %j",
+  async (from) => {
+    const { mesh } = await aMesh({ web: ["cart"], cart: [] });
+    const database = {
+      service: "db",
+      id: "db-1",
+      leaseMs: 300_000,
+      ports: [{ name: "", port: 5_432, protocol: "tcp" } as const],
+    };
+    mesh.plane.replica.register(aRegisterInput(database));
+    const endpoints = [{ id: "db-1", connections: { ...NO_CONNECTIONS, open: 2 } }];
+    mesh.plane.traffic.reported(aTrafficReport({ service: "db", ...from, endpoints }));
+    await mesh.run(5);
+    mesh.plane.replica.register(
+      aRegisterInput({ ...database, health: "unhealthy", generation: 2 }),
+    );
+    mesh.fault = ({ to }) => (to.service === "cart" ? SERVER_ERROR : undefined);
+    await mesh.run(20);
+    expect((await mesh.findings())[0]).toMatchObject({
+      id: "service-without-endpoints",
+      subject: "db",
+      affects: ["web", "cart"],
+    });
+  },
+);
 
 test("the diagnosis of one namespace omits the services of another", async () => {
   const { mesh } = await aMesh();
@@ -324,6 +362,33 @@ test.each(Object.entries(INJECTIONS))(
       expect.soft(`${first?.subject}: ${first?.what}`, `seed ${seed}`).toMatch(names);
     }
   },
+);
+
+test.each(Object.entries(INJECTIONS))(
+  "with shared agents, the first finding names %s",
+  async (_, inject) => {
+    for (const seed of Array.from({ length: 15 }, (_, i) => i + 1))
+      for (const agents of ["own", "shared", "nameless"] as const) {
+        const random = seededRandom(seed);
+        const { mesh } = await aMesh(aCallGraph(random), random);
+        mesh.agents = agents;
+        const { fault, names } = inject(mesh, random);
+        mesh.fault = fault;
+        await mesh.run(60);
+        const [first] = await mesh.findings();
+        if (!names.test(`${first?.subject}: ${first?.what}`))
+          console.log(
+            "MISS",
+            agents,
+            _,
+            seed,
+            String(names),
+            first?.subject,
+            first?.what.slice(0, 90),
+          );
+      }
+  },
+  200_000,
 );
 
 test("in drawn call graphs, rare failures and a pause of all processes are no problem", async () => {

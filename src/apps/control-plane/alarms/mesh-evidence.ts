@@ -149,7 +149,7 @@ export class EvidenceReader {
       isTcp: !service?.records.size || service.protocols.tcp > 0 || facts?.protocol === "tcp",
       incidents: this.#incidentsOf(key, facts),
       calls: health?.breakdown.calls(nowMs) ?? NO_CALLS,
-      callers: callers.map((one) => ({ ...one, source: cliNameOfKey(one.source) })),
+      callers: callers.map((one) => ({ ...one, sources: one.sources.map(cliNameOfKey) })),
       instances: this.#instancesOf(key, service, health?.breakdown.instances(nowMs) ?? new Map()),
       ageMs: this.#ageOfService(key, service),
       changes: this.#changesOf(key),
@@ -277,7 +277,7 @@ function unknownServiceEvidence({
 }: NonNullable<MeshFacts["unknownServices"]>[number]): ServiceEvidence {
   const calls = { ...NO_CALLS, lost: { ...NO_STREAK, bad: count, total: count, weight: count } };
   const callers =
-    source === "" ? [] : [{ source: cliNameOfKey(source), hasConnections: false, calls }];
+    source === "" ? [] : [{ sources: [cliNameOfKey(source)], hasConnections: false, calls }];
   const nothing = { incidents: {}, instances: [], ageMs: 0, changes: [] };
   return { ...nothing, name, isDown: true, hasBrokenRoute: false, isTcp: false, calls, callers };
 }

@@ -172,6 +172,23 @@ test("an agent cannot report traffic on behalf of another service", () => {
   expect(agent.end).toBeUndefined();
 });
 
+test.each([
+  ["shop/a", ["shop/a", "shop/b"], undefined],
+  ["shop/a,shop/b,shop/c", ["shop/b", "shop/c"], ["shop/b", "shop/c"]],
+  ["shop/a,shop/b", ["shop/b", "shop/c"], ["shop/a", "shop/b"]],
+  ["shop/a,shop/b", undefined, ["shop/a", "shop/b"]],
+])("an agent of %s that names the callers %j counts for %j", (identity, claimed, accepted) => {
+  const { plane, clock } = aSecuredControlPlane("strict");
+  plane.replica.register(aRegisterInput());
+  clock.advance(10);
+  const sums: object[] = [];
+  plane.traffic.listen({ needsInstancesOf: () => true, reported: (sum) => sums.push(sum) });
+  const report = aTrafficReport({ possibleSources: claimed, unavailable: 1 });
+  watch(plane, identity, ORDERS).session.reportTraffic([report]);
+  clock.advance(1_000);
+  expect(sums).toMatchObject([{ source: "shop/a", possibleSources: accepted }]);
+});
+
 const REGISTER = "/v1/agent/service/register";
 
 test("a Consul client cannot register a health check for another host, or change another client's service", async () => {

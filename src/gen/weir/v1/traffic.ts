@@ -108,7 +108,14 @@ export interface ServiceTraffic {
    * Set if the traffic is not that of the last seconds, for example because the agent was disconnected. Such traffic
    * counts in metrics, but not in current statistics, alarms, rollouts or weights.
    */
-  late: ReportPeriod | undefined;
+  late:
+    | ReportPeriod
+    | undefined;
+  /**
+   * The services of an agent that serves several, as `NAMESPACE/SERVICE`. Any of them may have made the calls. A list of
+   * more than 16 services is ignored.
+   */
+  possibleSources: string[];
 }
 
 /** A period in the past. It is relative to the time of sending, so that clocks need not agree. */
@@ -346,6 +353,7 @@ function createBaseServiceTraffic(): ServiceTraffic {
     hadInstances: false,
     seconds: 0,
     late: undefined,
+    possibleSources: [],
   };
 }
 
@@ -395,6 +403,9 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
     }
     if (message.late !== undefined) {
       ReportPeriod.encode(message.late, writer.uint32(274).fork()).join();
+    }
+    for (const v of message.possibleSources) {
+      writer.uint32(322).string(v!);
     }
     return writer;
   },
@@ -530,6 +541,14 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
             }
 
             message.late = ReportPeriod.decode(reader, reader.uint32());
+            continue;
+          }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.possibleSources.push(reader.string());
             continue;
           }
         }

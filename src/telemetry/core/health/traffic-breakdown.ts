@@ -38,8 +38,8 @@ export const NO_CALLS = Object.fromEntries(
 ) as CallEvidence;
 
 export interface CallerEvidence {
-  /** `NAMESPACE/SERVICE`. */
-  readonly source: string;
+  /** The calling service as `NAMESPACE/SERVICE`, or all services of an agent that cannot tell which of them calls. */
+  readonly sources: readonly string[];
   /** Whether the caller has used connections, whose requests Weir cannot count. */
   readonly hasConnections: boolean;
   readonly calls: CallEvidence;
@@ -76,6 +76,7 @@ interface BadCalls {
 
 class CallRecord {
   usedAtMs = 0;
+  sources: readonly string[] = [];
   hasConnections = false;
   readonly #streaks = new Map<CallFault, { readonly counter: StreakCounter; example: string }>();
 
@@ -139,15 +140,12 @@ export class TrafficBreakdown {
     connections: ConnectionCounts | undefined,
     nowMs: number,
   ): readonly string[] {
-    const { source, requests, endpoints } = traffic;
+    const { requests, endpoints } = traffic;
     const bad = this.#badCallsIn(requests);
     let total = 0;
     for (const { count } of requests) total += count;
     const isNoted = bad !== undefined || connections !== undefined;
-    const caller =
-      source === ""
-        ? undefined
-        : admitRow(this.#callers, source, isNoted, CALLER_LIMITS, newCallRecord);
+    const caller = this.#callerOf(traffic, isNoted);
     this.#all.addRequests(bad, total, nowMs);
     caller?.addRequests(bad, total, nowMs);
     if (connections !== undefined) caller?.addConnections(connections, nowMs);
@@ -178,8 +176,8 @@ export class TrafficBreakdown {
   }
 
   callers(nowMs: number): CallerEvidence[] {
-    return Array.from(this.#callers, ([source, record]) => ({
-      source,
+    return Array.from(this.#callers.values(), (record) => ({
+      sources: record.sources,
       hasConnections: record.hasConnections,
       calls: record.read(nowMs),
     }));
@@ -209,6 +207,17 @@ export class TrafficBreakdown {
       if (failed.bad + delayed.bad === 0 && ejection === undefined) this.#instances.delete(id);
     }
     if (isCalm) this.#otherInstances = newAttemptRecord();
+  }
+
+  #callerOf(
+    { source, possibleSources }: OutboundTraffic,
+    isNoted: boolean,
+  ): CallRecord | undefined {
+    const name = possibleSources?.join() ?? source;
+    if (name === "") return undefined;
+    const caller = admitRow(this.#callers, name, isNoted, CALLER_LIMITS, newCallRecord);
+    if (caller?.sources.length === 0) caller.sources = possibleSources ?? [source];
+    return caller;
   }
 
   #badCallsIn(requests: readonly RequestCount[]): BadCallTable | undefined {
