@@ -221,4 +221,9 @@ export interface AdminService {
   cluster(caller: Principal): ClusterStatus | undefined;
   /** Returns the latest events, newest first. */
   events(caller: Principal, count: number): readonly MeshEvent[];
+  /** Returns findings or alarms without the changes of resources that the caller may not read. */
+  redacted<Problem extends { readonly what: string }>(
+    caller: Principal,
+    problems: readonly Problem[],
+  ): Problem[];
 }

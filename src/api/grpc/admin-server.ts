@@ -66,15 +66,18 @@ export function adminHandlers(
     listAlarms: unaryHandler((_request, { principal }) => {
       // Only checks the permission: `status` throws if the caller may not read the server's status.
       admin.status(principal);
-      return ALARM_REPORT_CODEC.write(
-        alarms?.report() ?? { alarms: [], channels: [], isSending: false },
-      );
+      const report = alarms?.report() ?? { alarms: [], channels: [], isSending: false };
+      return ALARM_REPORT_CODEC.write({
+        ...report,
+        alarms: admin.redacted(principal, report.alarms),
+      });
     }),
     diagnose: unaryHandler(async (request, { principal }) => {
       admin.status(principal);
       if (alarms === undefined)
         throw new MeshError("UNIMPLEMENTED", "this server makes no diagnosis");
-      return diagnosisToWire(await alarms.diagnose(questionFromWire(request)));
+      const { findings, ...rest } = await alarms.diagnose(questionFromWire(request));
+      return diagnosisToWire({ ...rest, findings: admin.redacted(principal, findings) });
     }),
     listTraffic: unaryHandler((request, { principal }) => {
       const page = traffic.list(principal, namespaceFromWire(request), pageFromWire(request));

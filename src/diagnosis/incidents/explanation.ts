@@ -1,5 +1,7 @@
 /** Puts the verdict about a service into the sentences that its findings end with. */
 import { formatDuration } from "../../shared/core/duration-text.ts";
+import { DEFAULT_NAMESPACE } from "../../shared/core/names.ts";
+import type { ResourceName } from "../../shared/core/resource.ts";
 import type { MeshFacts } from "../facts.ts";
 import { abbreviateList } from "../rule.ts";
 import type { OwnProblem, ServiceVerdict } from "./causes.ts";
@@ -73,6 +75,20 @@ function culpritsText(culprits: Culprits | undefined): string {
   return isSilent && culprits.symptom === "failed"
     ? ` Callers get no response from ${culpritNames(culprits)}.`
     : "";
+}
+
+/** Matches what `changesText` says about a resource. An alarm is saved and passed between replicas as text. */
+const RESOURCE_CHANGE =
+  / The (\w+) (?:(\S+)\/)?(\S+) was (?:changed|deleted) \S+ before the problem began\./g;
+
+/** Removes from the text of a finding or an alarm the changes of resources that its reader may not read. */
+export function withReadableChanges(
+  text: string,
+  mayRead: (resource: ResourceName) => boolean,
+): string {
+  return text.replace(RESOURCE_CHANGE, (sentence, kind, namespace, name) =>
+    mayRead({ kind, namespace: namespace ?? DEFAULT_NAMESPACE, name }) ? sentence : "",
+  );
 }
 
 function changesText({ resource, deploy }: PrecedingChanges): string {

@@ -5,8 +5,10 @@ import type {
   ServerResources,
   ServerStatus,
 } from "../../../api/registry-service.ts";
+import { withReadableChanges } from "../../../diagnosis/incidents/explanation.ts";
 import type { AgentView } from "../../../discovery/watch/agent-views.ts";
 import type { Page, PageRequest } from "../../../registry/page.ts";
+import type { ResourceName } from "../../../shared/core/resource.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import { MAX_EVENTS } from "../events/mesh-events.ts";
@@ -47,6 +49,15 @@ export class AdminAccess implements AdminService {
     const isReadable = ({ resource }: MeshEvent): boolean =>
       resource === undefined || mayReadResource(this.#guard, caller, this.#resources, resource);
     return this.#allowed(caller).events(MAX_EVENTS).filter(isReadable).slice(0, count);
+  }
+
+  redacted<Problem extends { readonly what: string }>(
+    caller: Principal,
+    problems: readonly Problem[],
+  ): Problem[] {
+    const mayRead = (resource: ResourceName): boolean =>
+      mayReadResource(this.#guard, caller, this.#resources, resource);
+    return problems.map((one) => ({ ...one, what: withReadableChanges(one.what, mayRead) }));
   }
 
   #allowed(caller: Principal): AdminViews {

@@ -146,7 +146,7 @@ export function adminPages(
     }),
     "/findings": async ({ caller }) => {
       admin.status(caller);
-      return { status: 200, body: await findings() };
+      return { status: 200, body: admin.redacted(caller, await findings()) };
     },
     "/members": ({ caller }) => ({
       status: 200,
@@ -154,7 +154,13 @@ export function adminPages(
     }),
     "/alarms": ({ caller }) => {
       admin.status(caller);
-      return { status: 200, body: alarms.page() };
+      const page = alarms.page();
+      const body: AdminPages["alarms"] = {
+        ...page,
+        alarms: admin.redacted(caller, page.alarms),
+        pending: admin.redacted(caller, page.pending),
+      };
+      return { status: 200, body };
     },
     "/agents": ({ caller }) => {
       const { items } = admin.agents(caller, ALL_ITEMS_PAGE);
