@@ -1,6 +1,6 @@
 # Prometheus alerting rules. The rules expect the replicas in a job named `weir`, as in prometheus.yml. If one Prometheus
 # monitors several clusters, add a `cluster` label to every target.
-# The rules suppress alerts that are only symptoms of another alert, so that one fault causes one notification.
+# The rules about replicas and agents suppress alerts that are only symptoms of another alert. Every failing service has an alert.
 #
 # Severity "critical" means that requests are failing or will fail soon. Investigate a "warning" within a day.
 # Paths that start with docs/ refer to the manual in Weir's repository.
@@ -137,6 +137,41 @@ groups:
         annotations:
           summary: "A local port for {{ $labels.service }} refuses connections although the service has healthy instances"
           description: "`weir check` names the agent, the port and the cause."
+
+  # These alerts name the cause of an incident. The alerts about the affected services fire too.
+  - name: weir-causes
+    rules:
+      - alert: WeirInstanceFailing
+        expr: max by (cluster, service) (weir_service_alarm_ratio{rule="instance-failing"})
+        keep_firing_for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "An instance of {{ $labels.service }} counts as healthy, but makes its callers fail"
+          description: "`weir check` names the instance and the affected services. Drain the instance, then restart or replace it."
+
+      - alert: WeirDependencyFailing
+        expr: max by (cluster, service) (weir_service_alarm_ratio{rule="dependency-failing"})
+        keep_firing_for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.service }} stays within its own thresholds, but makes its callers fail"
+          description: "`weir check` names the affected services, and `weir stat SERVICE` shows which operations fail or are slow."
+
+      - alert: WeirMachineFailing
+        expr: max by (cluster) (weir_alarms{rule="machine-failing"}) > 0
+        keep_firing_for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The instances of several services fail on {{ $value }} machines"
+          description: "`weir check` names the machines. Check their power, load and network."
+
+      - alert: WeirNetworkPathFailing
+        expr: max by (cluster) (weir_alarms{rule="network-path-failing"}) > 0
+        keep_firing_for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Calls between {{ $value }} pairs of machines are delayed or lost"
+          description: "`weir check` names the machines. Check the links and firewalls between them."
 
   - name: weir-rollouts
     rules:

@@ -1,9 +1,7 @@
 import { DEFAULT_NAMESPACE } from "../shared/core/names.ts";
 import type { MeshFacts } from "./facts.ts";
+import { isServiceAlarm } from "./rule.ts";
 import { cliNameOfKey, cliServiceName } from "./service-name.ts";
-
-/** The alarms whose subject is a service. */
-const SERVICE_RULE = /^(service|instance|dependency)-/;
 
 /** Omits the services of other namespaces, unless they cause a problem in this one. Facts about the mesh itself stay. */
 export function factsOfNamespace(facts: MeshFacts, namespace: string): MeshFacts {
@@ -29,7 +27,7 @@ export function factsOfNamespace(facts: MeshFacts, namespace: string): MeshFacts
     alarms: alarms && {
       ...alarms,
       alarms: alarms.alarms.filter(
-        ({ rule, subject }) => !SERVICE_RULE.test(rule) || isAsked(subject),
+        ({ rule, subject }) => !isServiceAlarm(rule) || isAsked(subject),
       ),
     },
     causes: causes && { ...causes, services: new Map(verdicts.filter(([name]) => isAsked(name))) },

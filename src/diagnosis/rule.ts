@@ -105,6 +105,11 @@ export function evaluateDiagnosisRules<Facts extends MeshFacts>(
   return { findings: findings.sort((a, b) => rank(a) - rank(b)), checked, notChecked };
 }
 
+/** Whether the subject of an alarm with this id is a service. */
+export function isServiceAlarm(ruleId: string): boolean {
+  return /^(service|instance|dependency)-/.test(ruleId);
+}
+
 export function replicaSubject({ server }: MeshFacts): string {
   return `server ${server?.replicaId}`;
 }

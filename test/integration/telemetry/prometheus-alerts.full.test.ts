@@ -3,6 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
+import { CAUSE_RULES } from "../../../src/diagnosis/cause-rules.ts";
+import { TRAFFIC_RULES } from "../../../src/diagnosis/traffic-rules.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import {
@@ -113,6 +115,10 @@ const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   WeirServiceEmpty: serviceAlarm("service-without-endpoints"),
   WeirRouteFailing: serviceAlarm("service-route-fails"),
   WeirServicePortClosed: serviceAlarm("service-port-closed"),
+  WeirInstanceFailing: serviceAlarm("instance-failing"),
+  WeirDependencyFailing: serviceAlarm("dependency-failing"),
+  WeirMachineFailing: { 'weir_alarms{instance="a",rule="machine-failing"}': "1" },
+  WeirNetworkPathFailing: { 'weir_alarms{instance="a",rule="network-path-failing"}': "1" },
   WeirRequestsUnrouted: { 'weir_agent_unrouted_total{instance="c"}': "+12" },
   WeirUpstreamClosed: { 'weir_agent_upstream_closed{instance="c",service="t"}': "1" },
   WeirRequestsInvalid: { 'weir_agent_rejected_total{instance="c"}': "+120" },
@@ -247,6 +253,12 @@ test("every alert has a severity, a summary, a description and a test fault", ()
   }
   const tried = Object.keys({ ...FAULTS, ...WITH_OTHERS }).flatMap((name) => name.split(" "));
   expect([...new Set(tried)].sort()).toEqual(RULES.map(({ alert }) => alert).sort());
+});
+
+test("every alarm about traffic or about the cause of an incident has an alert", () => {
+  const ids = [...TRAFFIC_RULES, ...CAUSE_RULES].flatMap(({ id, alarm }) => (alarm ? id : []));
+  expect(ids).toContain("machine-failing");
+  expect(ids.filter((id) => !RULES.some(({ expr }) => expr.includes(`rule="${id}"`)))).toEqual([]);
 });
 
 describe.skipIf(findPrometheus("promtool") === undefined)("promtool", () => {

@@ -1,7 +1,7 @@
 import type { AdminPages } from "../../../api/admin-pages.ts";
 import type { AlarmReport } from "../../../api/alarms.ts";
 import type { Diagnosis, DiagnosisQuestion } from "../../../api/finding.ts";
-import { PROBLEM_ENDED } from "../../../diagnosis/rule.ts";
+import { isServiceAlarm, PROBLEM_ENDED } from "../../../diagnosis/rule.ts";
 import { MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import { DEFAULT_NAMESPACE, isName } from "../../../shared/core/names.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
@@ -31,7 +31,7 @@ function alarmMetrics({ alarms, problems, channels }: AlarmsReadModel): string {
     "weir_service_alarm_ratio",
     "One series for each active alarm about a service, with the operation and cause that the alarm names first. The value is the affected share of the service's whole traffic, or 1 if the rule measures no share.",
     problems
-      .filter(({ rule, isFiring }) => isFiring && rule.startsWith("service-"))
+      .filter(({ rule, isFiring }) => isFiring && isServiceAlarm(rule))
       .map(({ rule, subject, evidence }) => {
         const { share = 1, operation = "", cause = "" } = evidence ?? {};
         const service = isName(subject) ? `${DEFAULT_NAMESPACE}/${subject}` : subject;

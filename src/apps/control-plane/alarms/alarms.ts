@@ -1,5 +1,6 @@
 import type { Diagnosis, DiagnosisQuestion } from "../../../api/finding.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
+import { isServiceAlarm } from "../../../diagnosis/rule.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Bus } from "../../../shared/nats/bus.ts";
 import type { ClusterSubjects } from "../../../shared/nats/core/subjects.ts";
@@ -261,7 +262,7 @@ export class AlarmMonitor {
   /** A standalone server continues its service alarms after a restart. In a cluster, the peers keep them firing. */
   get #alarmsToSave(): Alarm[] {
     if (this.#options.peers !== undefined) return [];
-    return this.alarms.filter(({ rule }) => rule.startsWith("service-"));
+    return this.alarms.filter(({ rule }) => isServiceAlarm(rule));
   }
 
   /** Adopts the previous sender's alarms when this replica becomes the sender. */
