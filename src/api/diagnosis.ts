@@ -29,24 +29,6 @@ export function diagnosisFromWire({ findings, ...rest }: wire.DiagnoseResponse):
   };
 }
 
-function findingToWire({
-  id,
-  severity,
-  subject,
-  what,
-  why,
-  fix,
-  affects = [],
-  causedBy,
-}: Finding): wire.Finding {
-  return {
-    id,
-    severity: SEVERITY.write(severity),
-    subject,
-    what,
-    why,
-    fix,
-    affects: [...affects],
-    causedBy,
-  };
+function findingToWire({ severity, affects = [], ...rest }: Finding): wire.Finding {
+  return { ...rest, severity: SEVERITY.write(severity), affects: [...affects] };
 }
