@@ -136,11 +136,14 @@ describe("files written by earlier commits", () => {
     expect(revisions.toSorted((a, b) => a.revision - b.revision)).toMatchObject(REVISIONS);
   });
 
-  test("an earlier release's file of sent alarms loads completely", () => {
-    const body = new StateFiles(copyFixturesToFolder("1b26b0f/alarms"), quietLog)
+  test.each([
+    ["1b26b0f", contents.SAVED_ALARM_STATE],
+    ["719327a3f-alarms", contents.SAVED_SERVICE_PROBLEMS],
+  ])("the file of alarms in the fixture %s loads completely", (fixture, saved) => {
+    const body = new StateFiles(copyFixturesToFolder(`${fixture}/alarms`), quietLog)
       .document("alarms", ALARMS_FILE)
       .load();
-    expect(body && decodeAlarms(body)).toMatchObject(contents.SAVED_ALARM_STATE);
+    expect(body && decodeAlarms(body)).toMatchObject(saved);
   });
 
   test("a lease token written by an earlier release decodes completely", () => {

@@ -9,6 +9,7 @@ import { seededRandom } from "../../../../test/support/determinism/seeded-random
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { SUCCESS_RESULT } from "../../../shared/core/request-outcome.ts";
 import { NO_CONNECTIONS } from "../../../telemetry/core/connection-counts.ts";
+import { alarmPages } from "./alarm-views.ts";
 
 const MACHINES = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"] as const;
 const SHOP = {
@@ -178,6 +179,9 @@ test("a dependency within its thresholds is the cause if a caller multiplies its
   const cause = { subject: "rates", severity: "error" };
   expect((await mesh.findings())[0]).toMatchObject({ ...cause, id: "dependency-failing" });
   expect(mesh.sent).toMatchObject([cause]);
+  expect(alarmPages(mesh.monitor).metrics()).toContain(
+    'weir_service_alarm_ratio{rule="dependency-failing",service="default/rates"',
+  );
 });
 
 test("a bad version is named with its deploy", async () => {
@@ -225,15 +229,55 @@ test("an instance stays a finding while callers eject it, although no request fa
   expect(await report(10, { succeeded: 5 })).toEqual([]);
 });
 
+async function startMaintenance({ plane }: ModelledMesh, target: string): Promise<void> {
+  const { signal } = new AbortController();
+  await plane.access.maintenance.start(
+    { name: "ana", peer: "" },
+    { target, reason: "" },
+    0,
+    signal,
+  );
+}
+
+test.each([
+  [true, []],
+  [false, ["machine 10.0.0.9"]],
+])("a machine that is switched off (drained: %s) raises the alarms %j", async (isDrained, sent) => {
+  const { mesh } = await aMesh();
+  const address = { kind: "ip", value: "10.0.0.9" } as const;
+  for (const [i, service] of ["rates", "stock"].entries()) {
+    const ports = [{ name: "", port: 9_000 + i, protocol: "http1" } as const];
+    mesh.plane.replica.register(aRegisterInput({ service, id: "spare", address, ports }));
+  }
+  await mesh.run(2);
+  if (isDrained) await startMaintenance(mesh, address.value);
+  await mesh.run(120);
+  expect(mesh.sent.map(({ subject }) => subject)).toEqual(sent);
+});
+
+test("the victims of a planned outage are not blamed for each other", async () => {
+  const { mesh } = await aMesh({ cart: [], mail: [] });
+  const address = { kind: "ip", value: "10.0.0.9" } as const;
+  const ports = [{ name: "", port: 5_432, protocol: "tcp" } as const];
+  const database = { service: "db", id: "db-1", leaseMs: 300_000, address, ports };
+  mesh.plane.replica.register(aRegisterInput(database));
+  const endpoints = [{ id: "db-1", connections: { ...NO_CONNECTIONS, open: 2 } }];
+  for (const source of ["default/cart", "default/mail"])
+    mesh.plane.traffic.reported(aTrafficReport({ service: "db", source, endpoints }));
+  await mesh.run(5);
+  await startMaintenance(mesh, address.value);
+  mesh.fault = () => SERVER_ERROR;
+  await mesh.run(90);
+  const what = expect.stringMatching(/The likely cause is db\.$/);
+  expect(mesh.sent).toMatchObject([
+    { subject: "cart", what },
+    { subject: "mail", what },
+  ]);
+});
+
 test("a drain does not excuse the failures of the remaining instance", async () => {
   const { mesh } = await aMesh({ orders: [] });
-  const request = { target: MACHINES[0], reason: "" };
-  await mesh.plane.access.maintenance.start(
-    { name: "ana", peer: "" },
-    request,
-    0,
-    new AbortController().signal,
-  );
+  await startMaintenance(mesh, MACHINES[0]);
   mesh.instances.shift();
   mesh.fault = () => SERVER_ERROR;
   await mesh.run(80);
@@ -266,6 +310,20 @@ test.each([{ source: "default/cart" }, { possibleSources: ["default/cart", "defa
     });
   },
 );
+
+test("the advice about traffic addresses the server as the asking command does", async () => {
+  const { mesh } = await aMesh({ orders: [] });
+  mesh.fault = () => SERVER_ERROR;
+  await mesh.run(20);
+  const asker = { serverAddress: "cp:7400", commandFlags: " --server cp:7400" };
+  const { findings } = await mesh.monitor.diagnose({ namespace: "", clientVersion: "", ...asker });
+  expect(findings[0]?.fix).toBe("weir stat orders --server cp:7400");
+});
+
+test("a single server applies the cluster's rules instead of skipping them", async () => {
+  const { checked } = await new ModelledMesh({}, seededRandom(1)).monitor.diagnose();
+  expect(checked).toContain("member-dead");
+});
 
 test("the diagnosis of one namespace omits the services of another", async () => {
   const { mesh } = await aMesh();
@@ -347,48 +405,27 @@ const INJECTIONS: Readonly<Record<string, Injection>> = {
 };
 
 const SEEDS = [1, 2, 3, 4];
+const RUNS = [
+  ...SEEDS.map((seed) => [seed, "own"] as const),
+  [1, "shared"],
+  [2, "shared"],
+] as const;
 
 test.each(Object.entries(INJECTIONS))(
   "in drawn call graphs, the first finding names %s",
   async (_, inject) => {
-    for (const seed of SEEDS) {
+    for (const [seed, agents] of RUNS) {
       const random = seededRandom(seed);
       const { mesh } = await aMesh(aCallGraph(random), random);
+      mesh.agents = agents;
       expect(await mesh.findings(), `seed ${seed}`).toEqual([]);
       const { fault, names } = inject(mesh, random);
       mesh.fault = fault;
       await mesh.run(60);
       const [first] = await mesh.findings();
-      expect.soft(`${first?.subject}: ${first?.what}`, `seed ${seed}`).toMatch(names);
+      expect.soft(`${first?.subject}: ${first?.what}`, `seed ${seed}, ${agents}`).toMatch(names);
     }
   },
-);
-
-test.each(Object.entries(INJECTIONS))(
-  "with shared agents, the first finding names %s",
-  async (_, inject) => {
-    for (const seed of Array.from({ length: 15 }, (_, i) => i + 1))
-      for (const agents of ["own", "shared", "nameless"] as const) {
-        const random = seededRandom(seed);
-        const { mesh } = await aMesh(aCallGraph(random), random);
-        mesh.agents = agents;
-        const { fault, names } = inject(mesh, random);
-        mesh.fault = fault;
-        await mesh.run(60);
-        const [first] = await mesh.findings();
-        if (!names.test(`${first?.subject}: ${first?.what}`))
-          console.log(
-            "MISS",
-            agents,
-            _,
-            seed,
-            String(names),
-            first?.subject,
-            first?.what.slice(0, 90),
-          );
-      }
-  },
-  200_000,
 );
 
 test("in drawn call graphs, rare failures and a pause of all processes are no problem", async () => {

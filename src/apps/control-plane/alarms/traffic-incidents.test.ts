@@ -208,3 +208,29 @@ test.each([
   await pair.pass(10_000);
   expect(page().pending.filter(({ rule }) => rule === "service-errors")).toHaveLength(count);
 });
+
+test("each replica finds a failing path although the other replica has half of the evidence", async () => {
+  const pair = new ReplicaPair();
+  const [one, two] = ["one", "two"].map((replicaId) => {
+    const cluster = pair.join(replicaId);
+    const plane = aControlPlane(pair.clock, { replicaId, cluster });
+    return { plane, ...monitor(plane, { clock: pair.clock, peers: cluster }) };
+  });
+  if (one === undefined || two === undefined) throw new Error("two replicas");
+  await pair.pass(5_000);
+  const address = { kind: "ip", value: "10.0.0.1" } as const;
+  one.plane.replica.register(aRegisterInput({ address, leaseMs: 300_000 }));
+  const lost = { outcome: "no_response", cause: "no connection", count: 10 } as const;
+  const requests = [{ ...lost, operation: "", endpoint: "a", latency: [], latencySumMs: 0 }];
+  const blocked = aTrafficReport({ endpoints: [{ failed: 10 }], requests });
+  for (let second = 0; second < 20; second++) {
+    one.plane.traffic.reported(blocked, "10.0.0.2:40000");
+    two.plane.traffic.reported(
+      aTrafficReport({ endpoints: [{ succeeded: 10 }] }),
+      "10.0.0.3:40000",
+    );
+    await pair.pass(1_000);
+  }
+  for (const { diagnose } of [one, two])
+    expect((await diagnose()).findings[0]?.subject).toBe("network between 10.0.0.1 and 10.0.0.2");
+});
