@@ -44,7 +44,7 @@ export function appendTapBatch(
   const hadEnded = nowMs - (tapped.atMs ?? nowMs) > TAP_ENDS_AFTER_MS;
   const isAgentBack = gaps.length < tapped.gaps.length;
   const all = [...added, ...tapped.rows];
-  // Failures are kept for longer, so that a user who has just seen one can still filter for it.
+  // Failures are kept for longer, so that the filter still finds one that has just scrolled out of view.
   const failures = new Set(all.filter(({ isFailed }) => isFailed).slice(0, MAX_ROWS));
   return {
     rows: all.filter((row, i) => i < MAX_ROWS || failures.has(row)),

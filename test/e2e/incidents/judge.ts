@@ -52,7 +52,7 @@ export function judgeIncident(
   const { culprits, context = [], details = [[]] } = cause;
   const inSubject = partiesIn(first.subject, parties);
   const inText = partiesIn(first.what, parties);
-  // A subject such as "network" blames nobody, so the text's first party counts instead.
+  // A subject such as "network" names no service, instance or machine, so the text's first one counts instead.
   const blamed = inSubject.length > 0 ? inSubject : inText.slice(0, 1);
   const innocent = blamed.filter((one) => !culprits.includes(one) && !context.includes(one));
   if (innocent.length > 0) return { outcome: "wrong", reason: `blames ${innocent.join(", ")}` };
