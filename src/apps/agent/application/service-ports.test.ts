@@ -35,7 +35,7 @@ function aPortWithoutInstances(keepsOpen: boolean) {
   const reporter = new TrafficReporter();
   const reportAfter = (ms: number) => {
     clock.advance(ms);
-    return reporter.take(table.upstreams(), "");
+    return reporter.take(table.upstreams(), []);
   };
   return { ports, setAccepting, reportAfter };
 }
