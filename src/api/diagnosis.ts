@@ -29,6 +29,6 @@ export function diagnosisFromWire({ findings, ...rest }: wire.DiagnoseResponse):
   };
 }
 
-function findingToWire({ severity, affects = [], ...rest }: Finding): wire.Finding {
-  return { ...rest, severity: SEVERITY.write(severity), affects: [...affects] };
+function findingToWire({ severity, affects = [], causedBy, ...rest }: Finding): wire.Finding {
+  return { ...rest, severity: SEVERITY.write(severity), affects: [...affects], causedBy };
 }
