@@ -117,7 +117,7 @@ export class ModelledMesh {
   }
 
   metrics(): string {
-    return alarmPages(this.#monitor).metrics();
+    return alarmPages(this.monitor).metrics();
   }
 
   /** Returns the errors and warnings. */

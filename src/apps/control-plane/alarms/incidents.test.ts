@@ -9,7 +9,6 @@ import { seededRandom } from "../../../../test/support/determinism/seeded-random
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { SUCCESS_RESULT } from "../../../shared/core/request-outcome.ts";
 import { NO_CONNECTIONS } from "../../../telemetry/core/connection-counts.ts";
-import { alarmPages } from "./alarm-views.ts";
 
 const MACHINES = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"] as const;
 const SHOP = {
@@ -179,7 +178,7 @@ test("a dependency within its thresholds is the cause if a caller multiplies its
   const cause = { subject: "rates", severity: "error" };
   expect((await mesh.findings())[0]).toMatchObject({ ...cause, id: "dependency-failing" });
   expect(mesh.sent).toMatchObject([cause]);
-  expect(alarmPages(mesh.monitor).metrics()).toContain(
+  expect(mesh.metrics()).toContain(
     'weir_service_alarm_ratio{rule="dependency-failing",service="default/rates"',
   );
 });
