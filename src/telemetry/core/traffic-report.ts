@@ -69,7 +69,7 @@ interface CommonTraffic {
   readonly service: string;
   /** The time that the report covers. Gauges, such as `inFlight`, are sums of one reading per second. */
   readonly seconds: number;
-  /** Set if the traffic is not that of the last seconds. It then counts in metrics, but says nothing about the present. */
+  /** Set if the traffic is not that of the last seconds. It then leaves a gap in rates and charts. See `isOutdated`. */
   readonly late?: Period | undefined;
   readonly endpoints: readonly EndpointTraffic[];
   readonly requests: readonly RequestCount[];

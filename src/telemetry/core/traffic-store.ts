@@ -1,6 +1,7 @@
 import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import type { RowDropsOf } from "./bounded-table.ts";
 import { CallerStatsStore } from "./caller-stats-store.ts";
+import { isOutdated } from "./late-reports.ts";
 import { secondOfReport } from "./report-parts.ts";
 import { type MetricsExportScope, ServiceTrafficStats } from "./service-traffic-stats.ts";
 import type { OutboundTraffic, Period, ServiceTraffic } from "./traffic-report.ts";
@@ -16,7 +17,7 @@ export class TrafficStore {
   /** The callers that inbound listeners have seen. Callers are kept much longer than the traffic statistics. */
   readonly callers: CallerStatsStore;
   readonly unknown = new UnknownServiceTracker();
-  /** Each observer receives the traffic that callers saw, in reports of one second, and no late report. */
+  /** Each observer receives the traffic that callers saw, in reports of one second. A late report may cover more. */
   readonly observers = new Set<(traffic: OutboundTraffic, nowMs: number) => void>();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
   /** The multi-second reports that are not completely recorded. A part is made when it is due, so that it dies young. */
@@ -44,7 +45,7 @@ export class TrafficStore {
       () => new ServiceTrafficStats(nowMs, this.#dropsOf?.(key)),
     );
     stats.record(traffic, exported, nowMs);
-    if (traffic.late === undefined) for (const observe of this.observers) observe(traffic, nowMs);
+    if (!isOutdated(traffic)) for (const observe of this.observers) observe(traffic, nowMs);
   }
 
   /** Notes that nothing is known about the traffic of a period. */

@@ -2,7 +2,7 @@ import { AttemptCounter } from "./attempt-counter.ts";
 import { BoundedTable, type OnRowDropped, type RowDropsOf } from "./bounded-table.ts";
 import { addCallerCounts, type CallerSum, newCallerSum } from "./caller-stats-store.ts";
 import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
-import { spanningPeriod } from "./late-reports.ts";
+import { isOutdated, spanningPeriod } from "./late-reports.ts";
 import { RequestRows } from "./request-rows.ts";
 import { type ResultCount, withResults } from "./request-stats.ts";
 import {
@@ -37,7 +37,8 @@ export class TrafficTally {
     const side = traffic.isServed
       ? "served"
       : `${traffic.isUnknown ? "unknown" : "from"} ${traffic.source} ${traffic.possibleSources ?? ""}`;
-    const key = `${traffic.late ? "late" : traffic.seconds} ${side} ${traffic.namespace}/${traffic.service}`;
+    const period = traffic.late ? `late ${isOutdated(traffic)}` : traffic.seconds;
+    const key = `${period} ${side} ${traffic.namespace}/${traffic.service}`;
     const sum = this.#services.getOrInsertComputed(
       key,
       () => new ServiceSum(traffic, this.#dropsOf?.(`${traffic.namespace}/${traffic.service}`)),
@@ -53,7 +54,7 @@ export class TrafficTally {
   }
 }
 
-/** The sum of reports that have the same service, direction, source and duration, or are all late. */
+/** The sum of reports that have the same service, direction, source and duration, or are all late, or are all outdated. */
 class ServiceSum {
   readonly #first: ServiceTraffic;
   readonly #requests = new RequestRows();

@@ -2,6 +2,7 @@ import { isName, type ServiceKey, serviceKey, splitServiceKey } from "../../shar
 import { BoundedTable } from "./bounded-table.ts";
 import { MIN_FAILURES } from "./health/failure-evidence.ts";
 import { type EventSeries, MAX_EVENT_PAUSE_MS, RecurringEvent } from "./health/recurring-event.ts";
+import { isOutdated } from "./late-reports.ts";
 import { ALARM_WINDOW_MS } from "./stats-windows.ts";
 import { EMPTY_OUTBOUND, type OutboundTraffic } from "./traffic-report.ts";
 
@@ -52,7 +53,7 @@ export class UnknownServiceTracker {
 
   record(traffic: OutboundTraffic, isOwn: boolean, nowMs: number): void {
     const row = this.#rowOf(traffic, nowMs);
-    if (traffic.late === undefined) row.recent.add(traffic.unavailable, nowMs);
+    if (!isOutdated(traffic)) row.recent.add(traffic.unavailable, nowMs);
     if (isOwn) row.total += traffic.unavailable;
     // Validate the calling service's name, because it appears in notifications.
     const parts = traffic.source.split("/");

@@ -46,6 +46,15 @@ describe("a step does not pass", () => {
     expect((await service.status()).step).toBe(1);
   });
 
+  test("a replica that stalls in every round still rolls back a failing version", async () => {
+    const service = await aRollout();
+    for (let round = 0; round < 10; round++) {
+      service.clock.pause(4_000);
+      await service.run(1, { v1: [100], v2: [100, 100] });
+    }
+    expect((await service.status()).state).toBe("rolled-back");
+  });
+
   test("a rollout is not promoted if requests stop during its last step", async () => {
     const service = await aRollout({ steps: [50, 100] });
     await service.run(16, EQUAL_TRAFFIC);

@@ -72,7 +72,8 @@ test("reports that the network has held up cause no spike", () => {
   for (let second = 5; second < 15; second++) session.reportTraffic([SECOND], second * 1_000);
   run(5);
   expect(chartOf(plane, 18)).toMatch(/^#{2,}\?{10,13}#{3,}$/);
-  expect([total(), seen.observed, seen.heard]).toEqual([400, 200, 200]);
+  // The oldest report is outdated.
+  expect([total(), seen.observed, seen.heard]).toEqual([400, 380, 380]);
   expectSteady(seen.rates);
 });
 
@@ -87,6 +88,40 @@ test("a pause of the replica is a gap, even if reports were lost, or do not tell
   expect([total(), seen.observed, seen.heard]).toEqual([260, 200, 200]);
   expectSteady(seen.rates);
 });
+
+test("the requests of a routine reconnect are judged, and are counted once", () => {
+  const { clock, plane, session, seen, total } = aMesh();
+  const batcher = new ReportBatcher();
+  const served = aTrafficReport({ endpoints: [{ succeeded: 20 }], isServed: true });
+  for (let second = 0; second < 10; second++, clock.advance(1_000)) {
+    plane.traffic.reported(served);
+    if (second === 5) batcher.keep([SECOND], clock.nowMs());
+    else session.reportTraffic(batcher.pass([SECOND], clock.nowMs()), clock.nowMs());
+  }
+  clock.advance(10_000);
+  const sides = 2;
+  expect([total(), seen.observed, seen.heard]).toEqual([200, 200, sides * 200]);
+});
+
+test.for([4, 12])(
+  "a replica that stalls for %i s in every round sees the requests of each round",
+  (stallSeconds) => {
+    const { clock, plane, session, seen, run } = aMesh();
+    run(1);
+    // The replica closes the stream after 30 s, because this agent acknowledges nothing.
+    for (let round = 0; round < 24 / (stallSeconds + 1); round++) {
+      const before = { ...seen };
+      clock.pause(stallSeconds * 1_000);
+      for (let ago = stallSeconds; ago >= 0; ago--)
+        session.reportTraffic([SECOND], clock.nowMs() - ago * 1_000 - 600);
+      clock.advance(1_000);
+      const least = 20 * Math.min(stallSeconds, 8);
+      expect(seen.observed - before.observed).toBeGreaterThanOrEqual(least);
+      expect(seen.heard - before.heard).toBeGreaterThanOrEqual(least);
+    }
+    expect(chartOf(plane, 24)).toMatch(/^[#?]+$/);
+  },
+);
 
 test("one late caller among many, or beside failures, erases no chart", () => {
   const { plane, session, run } = aMesh();

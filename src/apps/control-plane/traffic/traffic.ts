@@ -6,7 +6,12 @@ import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import { BoundedTable, type RowDropsOf } from "../../../telemetry/core/bounded-table.ts";
-import { delayedBy, MAX_DELAY_MS, ReportDelays } from "../../../telemetry/core/late-reports.ts";
+import {
+  delayedBy,
+  isOutdated,
+  MAX_DELAY_MS,
+  ReportDelays,
+} from "../../../telemetry/core/late-reports.ts";
 import { hasNoInstanceFailure } from "../../../telemetry/core/request-rows.ts";
 import type { ServiceTrafficStats } from "../../../telemetry/core/service-traffic-stats.ts";
 import { BudgetedTally } from "../../../telemetry/core/traffic-budget.ts";
@@ -55,7 +60,7 @@ export class MeshTraffic {
   readonly #peers: TrafficPeers | undefined;
   readonly #own: BudgetedTally;
   readonly #unreported = new UnreportedTrafficFinder();
-  readonly #lateUnreported = new UnreportedTrafficFinder();
+  readonly #outdatedUnreported = new UnreportedTrafficFinder();
   readonly #listeners: TrafficListener[] = [];
   readonly #peerDelays = new BoundedTable<ReportDelays>(MAX_PEERS, "evict");
   /** Added to the monotonic time for peers, which would take a clock that restarts with the process for a delay. */
@@ -103,7 +108,7 @@ export class MeshTraffic {
   reported(given: ServiceTraffic, peer?: string): void {
     const nowMs = this.clock.nowMs();
     const traffic = given.late ? given : delayedBy(given, this.#pauseDelayMs(nowMs));
-    if (peer !== undefined && !traffic.isServed && !traffic.late)
+    if (peer !== undefined && !traffic.isServed && !isOutdated(traffic))
       for (const observe of this.agentObservers) observe(traffic, peer);
     this.#own.add(
       isToUnknownService(traffic) ? this.store.unknown.bounded(traffic, nowMs) : traffic,
@@ -175,7 +180,7 @@ export class MeshTraffic {
     const sums = this.#own.take(nowMs).map((sum) => (sum.late ? sum : delayedBy(sum, delayMs)));
     this.#record(sums, true);
     const unreported = this.#unreported.take(nowMs).map((rest) => delayedBy(rest, delayMs));
-    for (const rest of [...unreported, ...this.#lateUnreported.take(nowMs)])
+    for (const rest of [...unreported, ...this.#outdatedUnreported.take(nowMs)])
       this.store.record(rest, rest.isOwn ? "without-attempts" : "none", nowMs);
     this.store.secondPassed(nowMs);
     if (this.#peers === undefined || sums.length === 0) return;
@@ -203,8 +208,8 @@ export class MeshTraffic {
       }
       this.store.record(sum, isOwn ? "all" : "none", nowMs);
       if (!sum.isServed) this.#noteMissed(sum);
-      (sum.late ? this.#lateUnreported : this.#unreported).add(sum, nowMs, isOwn);
-      if (sum.late) continue;
+      (isOutdated(sum) ? this.#outdatedUnreported : this.#unreported).add(sum, nowMs, isOwn);
+      if (isOutdated(sum)) continue;
       for (const listener of this.#listeners) listener.reported(sum);
     }
   }

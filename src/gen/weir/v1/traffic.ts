@@ -106,7 +106,7 @@ export interface ServiceTraffic {
   seconds: number;
   /**
    * Set if the traffic is not that of the last seconds, for example because the agent was disconnected. Such traffic
-   * counts in metrics, but not in current statistics, alarms, rollouts or weights.
+   * counts in metrics, but not in current statistics. Alarms, rollouts and weights use it if it began at most 10 s ago.
    */
   late:
     | ReportPeriod
