@@ -5,7 +5,7 @@ import type { ResourceName } from "../shared/core/resource.ts";
  * `silent`: an instance's lease ran out, but the instance is kept. `frozen` and `thawed`: lease expiry was suspended or
  * resumed, for one service or for all. `to-backup` and `from-backup`: callers moved a service's requests to a backup, or
  * back. `applied` and `deleted`: a resource has changed. `crashed`: an instance was removed because its application ended
- * with an error code or by a signal, without being asked to. `replica-lost`: a replica fell silent without a goodbye.
+ * with an error code or by a fatal signal, without being asked to. `replica-lost`: a replica fell silent without a goodbye.
  */
 export type MeshEventKind =
   | RemovalReason

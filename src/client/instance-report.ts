@@ -1,4 +1,3 @@
-import type { ApplicationExit } from "../shared/core/application-exit.ts";
 import { joinHostPort } from "../shared/core/host-port.ts";
 import type { InstanceReport, ProtocolMismatch } from "../shared/core/status-report.ts";
 import type { ProbeTarget } from "../shared/probe/prober.ts";
@@ -12,24 +11,25 @@ export function buildInstanceReport(
   { key, registrationId, status, health, detail }: RegistrationView,
   check: LastCheck | undefined,
   protocolMismatch: ProtocolMismatch | undefined,
-  exit?: ApplicationExit,
 ): InstanceReport | undefined {
   const isPassing = health === "healthy";
-  if (!LISTED_STATUSES.includes(status) || (isPassing && check === undefined && !exit))
-    return undefined;
+  if (!LISTED_STATUSES.includes(status) || (isPassing && check === undefined)) return undefined;
   // An application can override the result of its health check through the library.
   const isOverridden = check === undefined || check.health !== health;
-  const separator = key.lastIndexOf("/");
   return {
-    service: key.slice(0, separator),
-    instanceId: key.slice(separator + 1),
-    registrationId,
+    ...identifyInstance({ key, registrationId }),
     healthCheck: isOverridden
       ? { target: "", isPassing, result: detail }
       : { target: describeTarget(check.target), isPassing, result: check.detail ?? detail },
     protocolMismatch,
-    exit,
   };
+}
+
+export type RegisteredInstance = Pick<RegistrationView, "key" | "registrationId">;
+
+export function identifyInstance({ key, registrationId }: RegisteredInstance): InstanceReport {
+  const separator = key.lastIndexOf("/");
+  return { service: key.slice(0, separator), instanceId: key.slice(separator + 1), registrationId };
 }
 
 /** Omits the probe's headers and body, because they may hold credentials. */

@@ -5,12 +5,13 @@ import { ControlPlaneClient } from "../client/control-plane-client.ts";
 import type { EndpointWatch } from "../client/endpoint-watch.ts";
 import { HealthMonitor, type ProbePlan } from "../client/health-monitor.ts";
 import { InstanceAddressFinder } from "../client/instance-locator.ts";
-import { buildInstanceReport } from "../client/instance-report.ts";
+import { buildInstanceReport, type RegisteredInstance } from "../client/instance-report.ts";
 import type { AgentSnapshotStore } from "../client/last-known-good.ts";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { type InstanceLabels, withLabelsOf } from "../client/local-instance.ts";
 import type { RegistrationView } from "../client/local-registration.ts";
 import { machineAddress } from "../client/own-address.ts";
+import { RecentExits } from "../client/recent-exits.ts";
 import type { RegistrationClient } from "../client/registration-client.ts";
 import { createEndpointSaver } from "../client/state-saver.ts";
 import type { AgentHello } from "../client/watch-source.ts";
@@ -125,7 +126,7 @@ export class DataPlane {
   #registrations: RegistrationClient | undefined;
   readonly #traffic = new TrafficReporter();
   readonly #moveReporter: BackupMoveReporter;
-  #exit: ApplicationExit | undefined;
+  readonly #exits = new RecentExits();
   #backupMoves: readonly BackupMoveReport[] = [];
   #hasReportedEarly = false;
   readonly #failoverMonitor: FailoverMonitor;
@@ -391,9 +392,9 @@ export class DataPlane {
     if (health === "unhealthy") this.#reportStatusEarly();
   }
 
-  /** Tells the control plane how the application of all instances has ended. Call it before they are deregistered. */
-  reportExit(exit: ApplicationExit): void {
-    this.#exit = exit;
+  /** Tells the control plane how the application of some instances has ended. They may be deregistered already. */
+  reportExit(exit: ApplicationExit, instances: readonly RegisteredInstance[]): void {
+    for (const one of instances) this.#exits.add(one, exit, this.#deps.clock.nowMs());
     this.#announced?.watch.reportStatus(() => this.#status());
   }
 
@@ -486,16 +487,16 @@ export class DataPlane {
     // Keep the first of consecutive errors, because each retry names another temporary file and would cause a report.
     const { failure } = this.#saver;
     this.#saveError = failure === undefined ? "" : this.#saveError || failure.message;
+    const listed = this.instances().flatMap(
+      (view) =>
+        buildInstanceReport(
+          view,
+          this.#monitor.lastCheckOf(view.key),
+          status?.mismatchOf(view.key),
+        ) ?? [],
+    );
     return {
-      instances: this.instances().flatMap(
-        (view) =>
-          buildInstanceReport(
-            view,
-            this.#monitor.lastCheckOf(view.key),
-            status?.mismatchOf(view.key),
-            this.#exit,
-          ) ?? [],
-      ),
+      instances: [...listed, ...this.#exits.reports(this.#deps.clock.nowMs())],
       closedPorts: status?.closedPorts() ?? [],
       saveError: this.#saveError,
       setupWarnings: status?.setupWarnings() ?? [],

@@ -43,7 +43,7 @@ export async function runDev(
       // A script that starts everything at once may have given the default ports to another agent.
       { signal, movesDefaultPorts: true },
     );
-    if (server.isInitialised) await checkAdmitted(agent, server.stateDir ?? "");
+    if (server.isInitialised) await checkAdmitted(agent, config, server.stateDir ?? "");
     return {
       server,
       agent,
@@ -63,11 +63,23 @@ export async function runDev(
 }
 
 /** Waits for the agent's first attempt to connect to a secured control plane. @throws MeshError after stopping the agent */
-async function checkAdmitted(agent: RunningAgent, stateDir: string): Promise<void> {
+async function checkAdmitted(
+  agent: RunningAgent,
+  config: DevConfig,
+  stateDir: string,
+): Promise<void> {
   while (!agent.connection.isConnected && agent.connection.problem === "")
     await pause(systemClock, CONNECTION_POLL_MS);
-  if (agent.connection.isConnected) return;
+  const { isConnected, isRefused, address, problem } = agent.connection;
+  if (isConnected) return;
   await agent.stop();
+  // Only an agent that does not even use TLS is known to fail for lack of an identity.
+  const { ca, cert } = config.agent.controlPlaneTls;
+  if (agent.isJoined || (ca ?? cert) !== undefined)
+    throw new MeshError(
+      isRefused ? "INVALID_ARGUMENT" : "UNREACHABLE",
+      `the agent of \`weir dev\` cannot connect to its secured control plane at ${address}: ${problem}`,
+    );
   throw new MeshError(
     "INVALID_ARGUMENT",
     `\`weir init\` has secured ${stateDir}, and the agent of \`weir dev\` cannot connect without an identity. ` +

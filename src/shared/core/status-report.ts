@@ -235,7 +235,7 @@ function sanitizeInstance(report: InstanceReport): InstanceReport {
       result: sanitizeText(check.result),
     },
     protocolMismatch: mismatch && { ...mismatch, evidence: sanitizeText(mismatch.evidence) },
-    exit: exit && { code: exit.code, signal: sanitizeText(exit.signal) },
+    exit: exit && { ...exit, signal: sanitizeText(exit.signal) },
   };
 }
 

@@ -33,5 +33,10 @@ function instanceToWire({
   exit,
   ...ids
 }: InstanceReport): wire.InstanceReport {
-  return { ...ids, healthCheck, protocolMismatch, exit };
+  return {
+    ...ids,
+    healthCheck,
+    protocolMismatch,
+    exit: exit && { ...exit, isOutOfMemory: exit.isOutOfMemory === true },
+  };
 }

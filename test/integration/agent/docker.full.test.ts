@@ -5,6 +5,7 @@ import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import { decode, encode } from "dns-packet";
 import { describe, expect, onTestFinished, test } from "vitest";
+import type { MeshEvent } from "../../../src/api/mesh-event.ts";
 import { forwardDnsQuery } from "../../../src/apps/agent/docker/io/forward-dns.ts";
 import { openRegistrationFile } from "../../../src/apps/agent/docker/io/state-files.ts";
 import { runStopGuard } from "../../../src/apps/agent/docker/stop-guard/run-stop-guard.ts";
@@ -540,6 +541,41 @@ describe.skipIf(!IS_LINUX)("an agent with --docker", () => {
     await lists("a healthy");
     await startAgent();
     await lists();
+  });
+
+  test("reports a crash with its exit code or lack of memory, but not a stop", async () => {
+    const { cluster, engine, run, lists } = await aDockerHost();
+    const [stopped, failed, starved] = [
+      await run("stopped", 3),
+      await run("failed", 4),
+      await run("starved", 5),
+    ];
+    await lists("failed healthy", "starved healthy", "stopped healthy");
+    // The step's other events take the address away, which Docker does before it reports the exit.
+    engine.lostActions = ["kill", "stop", "die"];
+    stopped.emit("kill", { signal: "18" });
+    for (const one of [stopped, failed, starved]) one.play("exit");
+    stopped.emit("die", { exitCode: "137" });
+    starved.emit("oom");
+    starved.emit("die", { exitCode: "137" });
+    starved.play("remove");
+    await lists();
+    failed.emit("die", { exitCode: "3" });
+    failed.play("start", "healthy");
+    await lists("failed healthy");
+    const token = await cluster.token("reader", ["events"], { bearer: true });
+    const headers = { authorization: `Bearer ${token}` };
+    await waitUntil(async () => {
+      const page = await fetch(`http://${cluster.server().adminAddress}/events`, { headers });
+      const ends = ((await page.json()) as MeshEvent[])
+        .filter(({ kind }) => kind === "crashed" || kind === "deregistered")
+        .map(({ instance, kind, reason }) => [instance.split("@")[0], kind, reason]);
+      expect(ends.sort()).toEqual([
+        ["failed", "crashed", "the application exited with code 3"],
+        ["starved", "crashed", "the application ran out of memory and exited with code 137"],
+        ["stopped", "deregistered", ""],
+      ]);
+    });
   });
 
   test("drains containers independently, and holds requests until a replacement serves", async () => {

@@ -132,11 +132,19 @@ test("a program started by npx exits when the intermediate shell is terminated",
   expect(await shell.end("SIGTERM")).toBe("SIGTERM");
 });
 
-test("weir dev exits with advice if its state is secured and its agent has no identity", async () => {
+test("weir dev names the reason why its agent cannot connect to a secured control plane", async () => {
   expect(await start("init", "--state-dir", ".weir/server").exited).toBe(0);
   const dev = start("dev", ...PORTS, ...SERVER_PORTS);
   expect(await dev.exited).not.toBe(0);
   expect([dev.stdout, dev.stderr]).toEqual(["", expect.stringContaining("Run `weir server")]);
+
+  const stateDir = join(directory, ".weir");
+  const [listen, admin, serverListen, serverAdmin] = new Array(4).fill("127.0.0.1:0");
+  const flags = { stateDir, listen, admin, serverListen, serverAdmin };
+  const file = { path: "weir.yaml", text: "controlPlaneTls: { ca: system }" };
+  await expect(runDev(devConfigFrom({ flags, env: {}, file }), "test")).rejects.toThrow(
+    /cannot connect to its secured control plane at 127\.0\.0\.1:\d+: .*certificate/,
+  );
 });
 
 test("a crash of an agent's application is logged, and is an event with its signal", async () => {

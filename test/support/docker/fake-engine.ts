@@ -20,6 +20,8 @@ export interface FakeContainer {
   play(...steps: RecordedStep[]): void;
   /** Plays steps whose events are lost. */
   playSilently(...steps: RecordedStep[]): void;
+  /** Emits an event that the recording lacks, such as `oom`. Source: `GET /events` in moby's api/swagger.yaml. */
+  emit(action: string, attributes?: Readonly<Record<string, string>>): void;
   /** Replaces fields in the sections of the inspection, from the next step on. */
   changes: Readonly<Record<string, object>>;
 }
@@ -52,6 +54,7 @@ function summarize({ Name, State, Config, HostConfig, NetworkSettings }: Inspect
 interface RecordedEvent {
   readonly Type: string;
   readonly Action: string;
+  readonly Actor: object;
   readonly timeNano: number;
 }
 
@@ -131,12 +134,8 @@ export class FakeEngine {
           Object.assign(inspection[section], fields);
         this.#containers.set(id, { inspection, signals });
       }
-      for (const recorded of events) {
-        if (isSilent || this.lostActions.includes(recorded.Action)) continue;
-        const event = { ...recorded, timeNano: (Date.now() + 0.5) * 1e6 };
-        this.#events.push(event);
-        for (const send of this.#streams) send(event);
-      }
+      for (const recorded of events)
+        if (!isSilent && !this.lostActions.includes(recorded.Action)) this.#emit(recorded);
     };
     const container: FakeContainer = {
       id,
@@ -144,6 +143,8 @@ export class FakeEngine {
       address,
       signals,
       changes: {},
+      emit: (Action, Attributes = {}) =>
+        this.#emit({ Type: "container", Action, Actor: { ID: id, Attributes } }),
       play(...played) {
         for (const step of played) play(step, false);
       },
@@ -152,6 +153,12 @@ export class FakeEngine {
       },
     };
     return container;
+  }
+
+  #emit(recorded: Omit<RecordedEvent, "timeNano">): void {
+    const event = { ...recorded, timeNano: (Date.now() + 0.5) * 1e6 };
+    this.#events.push(event);
+    for (const send of this.#streams) send(event);
   }
 
   #respond({ pathname, searchParams: query }: URL, body: string, response: ServerResponse): void {

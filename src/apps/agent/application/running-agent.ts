@@ -22,6 +22,8 @@ export interface RunningAgent {
   /** The configured addresses that were in use at the start, and were replaced with free ports. */
   readonly movedPorts: ApplicationProxy["movedPorts"];
   readonly connection: ConnectionState;
+  /** Whether the agent has an identity from a join. */
+  readonly isJoined: boolean;
   readonly isTls: boolean;
   readonly needsToken: boolean;
   readonly log: Log;
@@ -50,7 +52,7 @@ export interface RunningAgent {
 export async function startApplication(
   role: string,
   application: ApplicationProxy,
-  { changes, security, log }: ProcessRuntime,
+  { changes, security, log, joined }: ProcessRuntime,
   cleanup: CleanupStack,
 ): Promise<RunningAgent> {
   const { proxy, config } = application;
@@ -73,6 +75,7 @@ export async function startApplication(
     get connection() {
       return proxy.plane.connection;
     },
+    isJoined: joined !== undefined,
     isTls: security.certificates !== undefined,
     needsToken: config.tokenFile !== undefined,
     log,
@@ -95,7 +98,7 @@ export async function startApplication(
       // A command without instances is a job, whose exit code speaks for itself.
       if (application.config.instances.length === 0) return;
       log[isCrash(exit) ? "error" : "info"]({}, describeExit(exit));
-      proxy.plane.reportExit(exit);
+      proxy.plane.reportExit(exit, proxy.plane.instances());
     },
     leave: (limitMs) => changes.close().then(() => proxy.leave(limitMs)),
     stop: cleanup.close,

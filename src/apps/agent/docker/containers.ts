@@ -6,6 +6,7 @@ import { waitForEvent } from "../../../shared/timing/wait-for-event.ts";
 import { ComposeDeploys } from "./compose-deploys.ts";
 import { AddressHistory } from "./core/address-history.ts";
 import { type Container, isManaged, type SentSignal } from "./core/container.ts";
+import type { ContainerExit } from "./core/container-exit.ts";
 import { isolationWarnings } from "./core/project-warnings.ts";
 import type { KnownContainer } from "./core/projects.ts";
 import { groupCallersFirst } from "./core/stop-order.ts";
@@ -67,6 +68,10 @@ export class Containers {
     this.#changed();
     if (container.address !== "") this.#byAddress.set(container.address, managed);
     for (const [resume, address] of this.#waiting) if (address === container.address) resume();
+  }
+
+  exited(id: string, exit: ContainerExit): void {
+    this.#byId.get(id)?.exited(exit);
   }
 
   /** Calls `listener` after each change of a container. */

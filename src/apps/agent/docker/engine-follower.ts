@@ -10,6 +10,7 @@ import {
   matchesListing,
   type SentSignal,
 } from "./core/container.ts";
+import type { ContainerExit } from "./core/container-exit.ts";
 import { NETWORK_NAME } from "./core/subnet.ts";
 import type { DockerEngine } from "./io/engine.ts";
 import type { EngineEvent } from "./io/engine-responses.ts";
@@ -40,11 +41,16 @@ export interface EngineFollowerOptions {
   readonly log: Log;
   /** @param container `undefined` if the container was removed */
   onChange(id: string, container: Container | undefined, signals: readonly SentSignal[]): void;
+  /** Follows the change that shows the exit. An exit is repeated if Docker replays it, or tells more about it. */
+  onExit?(id: string, exit: ContainerExit): void;
 }
 
 interface FollowedContainer {
   container: Container | undefined;
   signals: readonly SentSignal[];
+  /** The latest `die` and `oom` events. An inspection shows neither once the container has restarted or is removed. */
+  died?: Pick<ContainerExit, "code" | "atMs">;
+  outOfMemoryAtMs?: number;
   connectedAtMs: number | undefined;
   /** When the inspection that returned `container` began. That state already reflects all earlier events. */
   inspectedAtMs: number;
@@ -209,7 +215,23 @@ export class EngineFollower {
       atMs >= Math.max(followed.inspectedAtMs, container.startedAtMs)
     )
       this.#presumeExited(container);
+    if (Action === "die" || Action === "oom") this.#noteExit(id, Action, Attributes, atMs);
     void this.#refresh(id);
+  }
+
+  /** Docker may report the lack of memory before or after the exit. */
+  #noteExit(
+    id: string,
+    action: "die" | "oom",
+    attributes: Record<string, string>,
+    atMs: number,
+  ): void {
+    const followed = this.#entryOf(id);
+    const code = Number(attributes["exitCode"]);
+    if (action === "oom") followed.outOfMemoryAtMs = atMs;
+    else if (Number.isInteger(code) && code >= 0) followed.died = { code, atMs };
+    const { died, outOfMemoryAtMs, signals } = followed;
+    if (died !== undefined) this.#options.onExit?.(id, { ...died, outOfMemoryAtMs, signals });
   }
 
   /** Until an inspection tells more, the container gets no requests, and no signal that could reach its next process. */

@@ -276,6 +276,7 @@ async function serveContainers(
   const follower = new EngineFollower({
     ...deps,
     onChange: containers.update.bind(containers),
+    onExit: containers.exited.bind(containers),
   });
   const admitsDirectCalls = (service: ServiceKey): boolean =>
     joined === undefined || portBlocker.isRestricted(service) === false;

@@ -9,6 +9,7 @@ import type { DockerConfig } from "./config.ts";
 import { ContainerProber, type ContainerProberDependencies } from "./container-prober.ts";
 import { type Registration, type StopOrder, withdrawContainer } from "./container-withdrawal.ts";
 import type { Container, SentSignal } from "./core/container.ts";
+import type { ContainerExit } from "./core/container-exit.ts";
 import {
   defaultPortWarnings,
   memberWarnings,
@@ -18,6 +19,7 @@ import {
   withheldPortWarnings,
 } from "./core/container-warnings.ts";
 import { isContainerAddress } from "./core/subnet.ts";
+import { ExitReporter } from "./exit-reporter.ts";
 import type { DockerEngine } from "./io/engine.ts";
 import { type Membership, readMembership } from "./labels.ts";
 import { PortFinder, type PortFinderDependencies } from "./port-finder.ts";
@@ -49,6 +51,7 @@ export class ManagedContainer {
   readonly #steps = new SerialQueue();
   readonly #signal: StopSignal;
   readonly #prober: ContainerProber;
+  readonly #exits: ExitReporter;
   /** The start time of the process that serves before its first Docker health check. */
   #admittedStartMs: number | undefined;
   #registration: Registration | undefined;
@@ -72,6 +75,7 @@ export class ManagedContainer {
       onPortsChanged();
       return updated;
     });
+    this.#exits = new ExitReporter(deps.log);
     this.#prober = new ContainerProber(this, deps);
     this.#signal = new StopSignal(container, { ...deps, prober: this.#prober.servingPort });
   }
@@ -90,6 +94,11 @@ export class ManagedContainer {
     )
       known.exited.abort();
     return this.#steps.run(() => this.#reconcile());
+  }
+
+  /** Reports an exit after the pending steps, which withdraw the process. */
+  exited(exit: ContainerExit): void {
+    void this.#steps.run(async () => this.#exits.exited(this.container, exit));
   }
 
   /** Drains and deregisters the container for good, because the container or the agent is going away. */
@@ -157,6 +166,7 @@ export class ManagedContainer {
     const { proxies } = this.#deps;
     const known = this.#registration;
     if (known && (known.exited.signal.aborted || known.local.key !== this.wantedInstance()?.key)) {
+      this.#exits.withdrawing(known, this.#deps.clock.wallMs());
       await withdrawContainer<ManagedContainer>(this, known, {
         ...this.#deps,
         signal: this.#signal,

@@ -1,11 +1,14 @@
 import type { Socket } from "node:net";
 import type { LeaseIdentifier } from "../../../client/attach-source.ts";
+import type { RegisteredInstance } from "../../../client/instance-report.ts";
+import type { RegistrationView } from "../../../client/local-registration.ts";
 import type { PortBlocker } from "../../../proxy/direct-access.ts";
 import type { InboundInstance } from "../../../proxy/inbound-address.ts";
 import { ProxyListener } from "../../../proxy/relay/proxy-listener.ts";
 import type { OpenRequest } from "../../../proxy/request/inbound-request.ts";
 import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
 import type { CallDestination } from "../../../routing/core/port-choice.ts";
+import type { ApplicationExit } from "../../../shared/core/application-exit.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import { CleanupStack } from "../../../shared/process/cleanup-stack.ts";
@@ -107,8 +110,15 @@ export class ServiceProxy implements ProgramSummary {
 
   /** Whether the control plane has yet to accept the latest change of an instance. */
   awaitsConfirmation(key: string): boolean {
-    const views = this.running?.application.proxy.plane.instances() ?? [];
-    return views.some((view) => view.key === key && view.status === "sent");
+    return this.registrationOf(key)?.status === "sent";
+  }
+
+  registrationOf(key: string): RegistrationView | undefined {
+    return this.running?.application.proxy.plane.instances().find((view) => view.key === key);
+  }
+
+  reportExit(exit: ApplicationExit, instance: RegisteredInstance): void {
+    this.running?.application.proxy.plane.reportExit(exit, [instance]);
   }
 
   /** Drains and deregisters an instance. See `LocalInstances.withdraw`. */

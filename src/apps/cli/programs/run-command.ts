@@ -1,4 +1,3 @@
-import { isInterrupt } from "../../../shared/core/application-exit.ts";
 import { pause } from "../../../shared/timing/pause.ts";
 import type { AgentConfig } from "../../agent/config.ts";
 import type { RunningAgent } from "../../agent/main.ts";
@@ -69,9 +68,7 @@ export function configureAgentCommand(
       async stop(given) {
         const { exit } = started;
         const signal = given ?? "SIGTERM";
-        // With a shared terminal, Ctrl-C reaches only the program.
-        if (given === undefined && exit !== undefined && !(sharesTerminal && isInterrupt(exit)))
-          agent.applicationEnded(exit);
+        if (given === undefined && exit !== undefined) agent.applicationEnded(exit);
         // No caller gains from a drain that outlasts the program. The other calls report the errors.
         started.ended.then(() => agent.leave(0)).catch(() => undefined);
         await agent.leave(started.hasEnded ? 0 : undefined);

@@ -47,6 +47,12 @@ function anAgentAt(plane: ControlPlane) {
 test.for([
   [{ code: 0, signal: "SIGKILL" }, "crashed", "was ended by SIGKILL"],
   [{ code: 137, signal: "" }, "crashed", "exited with code 137, which usually means SIGKILL"],
+  [
+    { code: 137, signal: "", isOutOfMemory: true },
+    "crashed",
+    "ran out of memory and exited with code 137",
+  ],
+  [{ code: 0, signal: "SIGTERM" }, "deregistered", "was ended by SIGTERM"],
   [{ code: 0, signal: "" }, "deregistered", "exited with code 0"],
 ] as const)("every replica tells of the exit %j as %s", async ([exit, kind, text]) => {
   const pair = new ReplicaPair();

@@ -38,7 +38,9 @@ const sharedSchema = z.object({
         registrationId: text,
         healthCheck: z.object({ target: text, isPassing: z.boolean(), result: text }).optional(),
         protocolMismatch: z.object({ port: z.number(), evidence: text }).optional(),
-        exit: z.object({ code: z.number(), signal: text }).optional(),
+        exit: z
+          .object({ code: z.number(), signal: text, isOutOfMemory: z.boolean().optional() })
+          .optional(),
       }),
     ),
     closedPorts: z.array(

@@ -121,7 +121,10 @@ export interface InstanceReport {
   protocolMismatch:
     | ProtocolMismatch
     | undefined;
-  /** Set if the application has ended without being asked to. The agent sends this before it deregisters the instance. */
+  /**
+   * Set if the application has ended without being asked to. The agent sends this in an entry of its own, before or
+   * after it deregisters the instance.
+   */
   exit: ApplicationExit | undefined;
 }
 
@@ -131,6 +134,8 @@ export interface ApplicationExit {
   code: number;
   /** The name of the signal that ended the application, such as `SIGKILL`. The field is empty if there was none. */
   signal: string;
+  /** Whether the kernel has killed a process of the application for lack of memory. */
+  isOutOfMemory: boolean;
 }
 
 /** The target and the result of a health check. */
@@ -870,7 +875,7 @@ export const InstanceReport: MessageFns<InstanceReport> = {
 };
 
 function createBaseApplicationExit(): ApplicationExit {
-  return { code: 0, signal: "" };
+  return { code: 0, signal: "", isOutOfMemory: false };
 }
 
 export const ApplicationExit: MessageFns<ApplicationExit> = {
@@ -880,6 +885,9 @@ export const ApplicationExit: MessageFns<ApplicationExit> = {
     }
     if (message.signal !== "") {
       writer.uint32(18).string(message.signal);
+    }
+    if (message.isOutOfMemory !== false) {
+      writer.uint32(24).bool(message.isOutOfMemory);
     }
     return writer;
   },
@@ -911,6 +919,14 @@ export const ApplicationExit: MessageFns<ApplicationExit> = {
             }
 
             message.signal = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isOutOfMemory = reader.bool();
             continue;
           }
         }

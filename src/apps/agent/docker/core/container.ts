@@ -162,6 +162,13 @@ export interface ContainerStop {
   readonly owedSignal: number | undefined;
 }
 
+/** Returns the signal that stops the application, also if SIGCONT has replaced it. */
+export function actualStopSignal(container: Container): number {
+  const { stopSignal, labelledStopSignal, imageStopSignal } = container;
+  const candidates = [stopSignal, labelledStopSignal ?? imageStopSignal];
+  return candidates.find((one) => one !== SIGNAL.cont) ?? SIGNAL.term;
+}
+
 /**
  * Decides whether a container is stopping. Other signals, such as a SIGHUP for a reload, do not count.
  * @param sent the signals that the agent has sent, which Docker may not report
@@ -172,11 +179,8 @@ export function findStop(
   nowMs: number,
   sent: readonly SentSignal[] = [],
 ): ContainerStop | undefined {
-  const { state, startedAtMs, stopSignal, labelledStopSignal, imageStopSignal, graceMs } =
-    container;
-  const actualSignal =
-    [stopSignal, labelledStopSignal ?? imageStopSignal].find((one) => one !== SIGNAL.cont) ??
-    SIGNAL.term;
+  const { state, startedAtMs, stopSignal, graceMs } = container;
+  const actualSignal = actualStopSignal(container);
   const lifetimeMs = graceMs + KILL_MARGIN_MS;
   const stops = [...signals, ...sent].filter(
     ({ signal, atMs }) =>

@@ -41,6 +41,7 @@ const EVENT_FILTERS = JSON.stringify({
     "create",
     "start",
     "kill",
+    "oom",
     "die",
     "destroy",
     "pause",
