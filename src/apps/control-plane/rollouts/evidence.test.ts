@@ -49,7 +49,7 @@ describe("a step does not pass", () => {
   test("a replica that stalls in every round still rolls back a failing version", async () => {
     const service = await aRollout();
     for (let round = 0; round < 10; round++) {
-      service.clock.pause(4_000);
+      service.clock.pause(4_500);
       await service.run(1, { v1: [100], v2: [100, 100] });
     }
     expect((await service.status()).state).toBe("rolled-back");
