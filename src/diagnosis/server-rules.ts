@@ -15,8 +15,8 @@ import {
 
 const HEAP_ERROR = 0.95;
 
-/** Event loop lag above this is noticeable to users and delays heartbeats. */
-const LAG_WARNING_MS = 200;
+/** A pause of this length delays updates. It is only a note, because it harms no lease or request, and occurs on any shared machine. */
+const LAG_NOTE_MS = 200;
 
 /** The event loop lag at which sessions appear to miss heartbeats: a third of the shortest lease. */
 const LAG_ERROR_MS = 1_000;
@@ -172,13 +172,13 @@ export const SERVER_RULES: readonly DiagnosisRule[] = [
   },
   {
     id: "event-loop-lag",
-    severity: "warning",
+    severity: "info",
     title: "The control plane's event loop was blocked for more than 200 ms (error: 1 s)",
     why: "A blocked event loop delays updates to agents and the heartbeats that renew leases.",
     find: ofProcess(({ eventLoopLagMs }, { replicaId }) =>
-      violationIf(eventLoopLagMs > LAG_WARNING_MS, () => ({
+      violationIf(eventLoopLagMs > LAG_NOTE_MS, () => ({
         subject: `server ${replicaId}`,
-        severity: eventLoopLagMs > LAG_ERROR_MS ? "error" : "warning",
+        severity: eventLoopLagMs > LAG_ERROR_MS ? "error" : "info",
         what: `Within the last 20 s, the replica's event loop was blocked for ${formatDuration(eventLoopLagMs)}.`,
         fix: "top -H    # on the replica's machine. Check that the replica has a dedicated CPU core and is not swapping",
       })),
