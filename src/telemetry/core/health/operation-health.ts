@@ -24,7 +24,7 @@ export const SYMPTOM_OF_OUTCOME: { readonly [Outcome in RequestOutcome]?: Operat
 
 const LIMITS: RowLimits = { anyRows: MAX_OPERATIONS, maxRows: MAX_OPERATIONS + 32 };
 
-/** A request is delayed if it takes this much longer than usual. One lost TCP packet costs 200 ms. */
+/** A request is delayed if it exceeds the usual latency by both amounts. One lost TCP packet costs 200 ms. */
 const DELAY = { factor: 3, extraMs: 150 };
 const QUICK_BUCKETS = halfBucketOf(DELAY.extraMs);
 
@@ -214,13 +214,14 @@ function recentRequests({ recent, usedAtMs }: Operation, nowMs: number): number 
 }
 
 function delayedAboveMs({ usualMs }: Operation): number {
-  return usualMs * DELAY.factor + DELAY.extraMs;
+  return Math.max(usualMs * DELAY.factor, usualMs + DELAY.extraMs);
 }
 
 function learnLatency(operation: Operation, row: RequestCount, nowMs: number): void {
   const meanMs = row.latencySumMs / Math.max(1, row.count);
   // Delays within a row raise its mean by less than the limit, and must not become usual within seconds either.
-  const isUnusual = operation.samples >= SAMPLES.min && meanMs > delayedAboveMs(operation) / 2;
+  const halfwayMs = (operation.usualMs + delayedAboveMs(operation)) / 2;
+  const isUnusual = operation.samples >= SAMPLES.min && meanMs > halfwayMs;
   if (!isUnusual) operation.samples = Math.min(SAMPLES.max, operation.samples + 1);
   const share = isUnusual
     ? Math.min(1 / SAMPLES.max, Math.max(0, nowMs - operation.usedAtMs) / RELEARN_MS)
