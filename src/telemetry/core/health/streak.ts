@@ -17,6 +17,9 @@ const ASSUMED_SUCCESSES = 4;
 /** Timeouts end in batches. If no request succeeds between two of them, this much of the pause counts as bad too. */
 const MAX_BRIDGED_SECONDS = 2;
 
+/** If every request goes badly for this long, a new fault has begun, and earlier scattered failures must not dilute it. */
+const OUTAGE = { minRequests: 10, minMs: 10_000 };
+
 const WEIGHT_HALF_LIFE_MS = 20_000;
 
 /** The latest requests of one part of the traffic. While `bad` is above 0, the counts start at the first bad request. */
@@ -45,6 +48,8 @@ export class StreakCounter {
   #total = 0;
   #badSeconds = 0;
   #goodRun = 0;
+  #badRun = 0;
+  #badRunAtMs = 0;
   #weight = 0;
   #firstAtMs = 0;
   #lastAtMs = Number.NEGATIVE_INFINITY;
@@ -54,6 +59,8 @@ export class StreakCounter {
     if (bad > 0) this.#addBad(bad, nowMs);
     else this.#goodRun += total;
     this.#total += Math.max(bad, total);
+    if (bad < total) this.#badRun = 0;
+    else if (bad > 0) this.#extendBadRun(bad, nowMs);
     if (this.#bad > 0 && this.#isOver(nowMs)) this.#bad = 0;
     if (this.#total <= MAX_TOTAL || nowMs - this.#halvedAtMs < HALVING_MS) return;
     this.#halvedAtMs = nowMs;
@@ -76,7 +83,7 @@ export class StreakCounter {
 
   #addBad(bad: number, nowMs: number): void {
     if (!this.#isOpen(nowMs)) {
-      [this.#bad, this.#total, this.#badSeconds] = [0, 0, 0];
+      [this.#bad, this.#total, this.#badSeconds, this.#badRun] = [0, 0, 0, 0];
       this.#firstAtMs = nowMs;
     }
     const seconds = Math.max(0, Math.floor(nowMs / 1_000) - Math.floor(this.#lastAtMs / 1_000));
@@ -86,6 +93,15 @@ export class StreakCounter {
     this.#lastAtMs = Math.max(this.#lastAtMs, nowMs);
     this.#bad += bad;
     this.#goodRun = 0;
+  }
+
+  #extendBadRun(bad: number, nowMs: number): void {
+    if (this.#badRun === 0) this.#badRunAtMs = nowMs;
+    this.#badRun += bad;
+    const isOutage = this.#badRun >= OUTAGE.minRequests && nowMs - this.#badRunAtMs >= OUTAGE.minMs;
+    if (!isOutage || this.#badRun >= this.#total) return;
+    this.#bad = this.#total = this.#badRun;
+    this.#firstAtMs = this.#badRunAtMs;
   }
 
   #isOpen(nowMs: number): boolean {
