@@ -29,3 +29,21 @@ test("an old alarm does not stand for an effect that begins much later", () => {
 test("a cause that comes and goes is sent for as long as it stands for an effect", () => {
   expect(sentAfter([65, EFFECT], [5, CAUSE, CAUSED], [20, EFFECT])).toEqual(["db"]);
 });
+
+test.each([
+  ["its cause is found again", CAUSED, ["db"]],
+  ["it has no cause any more", EFFECT, ["db", "web"]],
+])("after a restart, an unsent effect waits until %s", (_, later, expected) => {
+  const rule = { id: "errors", severity: "error", title: "", why: "", forMs: 60_000 } as const;
+  const rules = [{ ...rule, find: () => [] }];
+  const tracker = new AlarmTracker({ rules, settings: {}, resolveAfterMs: 60_000 });
+  const details = { severity: "error", why: "", startedAtMs: 0 } as const;
+  const sent = [{ ...CAUSE, ...details }];
+  for (const problem of [CAUSE, EFFECT]) tracker.restore({ ...problem, ...details }, 0);
+  const subjectsAt = (nowMs: number, effect: typeof EFFECT) => {
+    tracker.observe({ problems: [CAUSE, effect], unjudged: [] }, nowMs, nowMs, sent);
+    return tracker.found.map(({ subject }) => subject);
+  };
+  expect(subjectsAt(10_000, EFFECT)).toEqual(["db"]);
+  expect(subjectsAt(35_000, later)).toEqual(expected);
+});

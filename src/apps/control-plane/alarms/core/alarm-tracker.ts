@@ -8,6 +8,9 @@ const PENDING_GAP_MS = 20_000;
 /** An alarm does not stand for a problem that began more than this much later, so that an old alarm hides no new outage. */
 const SAME_INCIDENT_MS = 300_000;
 
+/** After a restart, the agents must reconnect and report before the replica knows again which problem causes which. */
+const REGROUPING_MS = 30_000;
+
 /** The most affected services, and the most operations, that an alarm names. */
 const MAX_NAMED = 20;
 
@@ -43,6 +46,8 @@ interface Entry {
   coveredBy?: Entry | undefined;
   readonly scope: ProblemScope;
   firedAtMs?: number;
+  /** Until this time, the alarm is not sent, because it may be the effect of one that was. */
+  heldUntilMs?: number;
 }
 
 export interface AlarmTrackerOptions<Facts> {
@@ -86,7 +91,9 @@ export class AlarmTracker<Facts> {
   get found(): Alarm[] {
     const present = [...this.#entries.values()].filter(({ seenMs }) => seenMs >= this.#lookedAtMs);
     const sent = new Set(present.map((entry) => entry.coveredBy ?? entry));
-    return [...sent].flatMap(({ alarm }) => alarm ?? []);
+    return [...sent].flatMap(({ alarm, heldUntilMs = Number.NEGATIVE_INFINITY }) =>
+      alarm && (heldUntilMs <= this.#lookedAtMs || this.#sent.has(alarmKey(alarm))) ? alarm : [],
+    );
   }
 
   /** All tracked problems with their latest measurements, including those too recent to raise an alarm. */
@@ -195,6 +202,15 @@ export class AlarmTracker<Facts> {
     const entry = this.#entries.getOrInsert(alarmKey(alarm), newEntry(alarm, nowMs));
     entry.scope.adopt(alarm.operations, entry.alarm !== undefined, nowMs);
     entry.alarm = alarm;
+  }
+
+  /** Continues an alarm that was active before a restart, whether or not it was sent. */
+  restore(alarm: Alarm, nowMs: number): void {
+    this.#entries.set(alarmKey(alarm), {
+      ...newEntry(alarm, nowMs),
+      heldUntilMs: nowMs + REGROUPING_MS,
+    });
+    this.adopt(alarm, nowMs);
   }
 
   #found(problem: AlarmProblem, nowMs: number, wallMs: number): void {
