@@ -27,7 +27,7 @@ function lost({ id, peer, lagMs }: Pick<AgentFacts, "id" | "peer" | "lagMs">): R
   return {
     subject: nameOf({ id }),
     what: `The agent's connection from ${peer} was lost ${formatDuration(lagMs)} ago, and the agent has not reconnected to this replica.`,
-    fix: "weir check --agent 127.0.0.1:15000    # on the agent's machine. Drains stop waiting for a disconnected agent after 30 s",
+    fix: "weir check --agent 127.0.0.1:15000    # on the agent's machine, with its own admin address. Drains stop waiting for a disconnected agent after 30 s",
   };
 }
 

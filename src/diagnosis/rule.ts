@@ -26,7 +26,7 @@ export interface RuleViolation {
   readonly fix: string;
   /** Defaults to the rule's severity. */
   readonly severity?: Severity;
-  /** Whether an operator has caused the problem on purpose. A muted finding neither starts nor ends an alarm. */
+  /** Whether an operator has caused the problem on purpose, or another rule reports it. A muted finding neither starts nor ends an alarm. */
   readonly isMuted?: boolean;
   readonly evidence?: TrafficEvidence;
 }

@@ -76,10 +76,12 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
         const { instances = [] } = service;
         if (instances.length === 0)
           return [
-            {
-              what: `The service has no instance left, and its latest requests failed.${explainCrash(facts, cliServiceName(service))}`,
-              fix: `${newInstanceFix(facts, cliServiceName(service))}    # or start its application again. If the service was removed on purpose, stop its callers`,
-            },
+            withoutInstances(
+              facts,
+              service,
+              "The service has no instance left, and its latest requests failed.",
+              "    # or start its application again. If the service was removed on purpose, stop its callers",
+            ),
           ];
         const resting = instances.filter((one) => one.isInMaintenance);
         if (resting.length > 0)
@@ -120,10 +122,9 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     why: "Requests to the service fail with 503, unless they can fail over to another region. The service stays listed for a while in case an instance returns.",
     find: ifReplicaIsComplete(
       perServiceCheck((service, facts) =>
-        when(service.instanceCount === 0, () => ({
-          what: "All instances of the service have deregistered or expired.",
-          fix: newInstanceFix(facts, cliServiceName(service)),
-        })),
+        when(service.instanceCount === 0, () =>
+          withoutInstances(facts, service, "All instances of the service have left or expired."),
+        ),
       ),
     ),
   },
@@ -236,6 +237,21 @@ export const SERVICE_RULES: readonly DiagnosisRule[] = [
     }),
   },
 ];
+
+function withoutInstances(
+  facts: MeshFacts,
+  service: ServiceFacts,
+  what: string,
+  comment = "",
+): Pick<RuleViolation, "what" | "fix"> {
+  const name = cliServiceName(service);
+  const crash = explainCrash(facts, name);
+  if (crash === "") return { what, fix: newInstanceFix(facts, name) + comment };
+  return {
+    what: what + crash,
+    fix: `${weirCommand(facts, `endpoints ${name}`)}    # after you have read the application's log and started it again`,
+  };
+}
 
 /**
  * Whether a service has no usable instance. A service without instances is down only if clients call it. For alarms,

@@ -35,9 +35,10 @@ export function trafficThresholds(
   };
 }
 
-type Description = Pick<RuleViolation, "what" | "evidence">;
+type Description = Pick<RuleViolation, "what" | "evidence" | "isMuted">;
 
-type Measured = Pick<ServiceMeasurements, "incidents"> & { readonly usableCount?: number };
+type Measured = Pick<ServiceMeasurements, "incidents"> &
+  Partial<Pick<ServiceMeasurements, "usableCount" | "hasFailingCallers">>;
 
 /** @param isOfRefusals whether the mesh's own rules are the cause. These also apply to names that only a Route defines. */
 function ofTraffic(
@@ -77,10 +78,12 @@ export const TRAFFIC_RULES: readonly DiagnosisRule[] = [
     title: "Too many requests to a service fail",
     why: "Clients of the service receive errors even after retries.",
     alarm: { forMs: 60_000, limit: DEFAULTS.failed, limitName: "percent" },
-    find: ofTraffic(({ incidents, usableCount }) =>
-      // A service without usable instances has its own alarm.
-      usableCount === 0 ? undefined : describe(incidents.failed, "request", "failed"),
-    ),
+    find: ofTraffic(({ incidents, usableCount, hasFailingCallers }) => {
+      const found = describe(incidents.failed, "request", "failed");
+      if (found === undefined || usableCount !== 0) return found;
+      // A service without usable instances has its own alarm, but its errors have not ended.
+      return hasFailingCallers ? { ...found, isMuted: true } : undefined;
+    }),
   },
   {
     id: "service-route-fails",
@@ -91,7 +94,7 @@ export const TRAFFIC_RULES: readonly DiagnosisRule[] = [
     find: (facts) =>
       (facts.failingRoutes ?? []).map(({ name, problems }) => ({
         subject: name,
-        what: `In the service's Route, ${abbreviateList(problems)}.${explainByResource(facts, name, 0)}`,
+        what: `In the service's Route, ${abbreviateList(problems)}.${explainByResource(facts, name)}`,
         fix: `${weirCommand(facts, `get route ${name}`)}    # correct the Route, or start instances that match it`,
       })),
   },

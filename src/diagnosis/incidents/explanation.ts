@@ -4,8 +4,8 @@ import { DEFAULT_NAMESPACE } from "../../shared/core/names.ts";
 import type { ResourceName } from "../../shared/core/resource.ts";
 import type { MeshFacts } from "../facts.ts";
 import { abbreviateList } from "../rule.ts";
-import type { OwnProblem, ServiceVerdict } from "./causes.ts";
-import { changesBefore, type PrecedingChanges } from "./changes.ts";
+import type { OwnProblem } from "./causes.ts";
+import { changesBefore, onsetOf, type PrecedingChanges } from "./changes.ts";
 import type { Culprits } from "./culprits.ts";
 import type { InstanceEvidence } from "./evidence.ts";
 
@@ -22,10 +22,16 @@ export function explainProblem({ causes }: MeshFacts, subject: string): string {
     : ` The likely cause is ${named}.`;
 }
 
-/** Like `explainProblem`, for a problem that only a resource can cause. @param onsetMs how long ago it began */
-export function explainByResource({ causes }: MeshFacts, subject: string, onsetMs: number): string {
-  const verdict: ServiceVerdict | undefined = causes?.services.get(subject);
-  return verdict === undefined ? "" : changesText(changesBefore(verdict.service, [], onsetMs));
+/** Like `explainProblem`, for a problem that only a resource can cause. @param onsetMs how long ago it began, if known */
+export function explainByResource({ causes }: MeshFacts, name: string, onsetMs?: number): string {
+  const service = causes?.services.get(name)?.service;
+  if (service === undefined) return "";
+  // Without failed requests, the problem began with the latest change of a resource or an instance.
+  const changedAgoMs = Math.min(
+    service.changes[0]?.agoMs ?? 0,
+    service.lastChangeAgoMs ?? Infinity,
+  );
+  return changesText(changesBefore(service, [], onsetMs ?? (onsetOf(service) || changedAgoMs)));
 }
 
 /** Tells of the crash that took a service's last instance, with a leading space; `""` if there was none. */

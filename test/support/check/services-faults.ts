@@ -46,7 +46,7 @@ export const SERVICE_FAULT_CASES: readonly CheckFaultCase[] = [
   {
     id: "service-empty",
     change: withServices(aService([])),
-    says: /deregistered or expired/,
+    says: /left or expired/,
     mends: /register orders/,
   },
   {
