@@ -78,12 +78,16 @@ export const CAUSE_RULES: readonly DiagnosisRule[] = [
         const {
           machines: [a, b],
           counts,
-          isEjected,
+          sign,
         } = path;
-        const seen = isEjected ? "keep failing" : `are delayed or lost (${countsText(counts)})`;
+        const seen =
+          sign === "ejection" ? "keep failing" : `are delayed or lost (${countsText(counts)})`;
         return {
           subject: pathSubject(path),
-          what: `Calls between the machines ${a} and ${b} ${seen}, and the evidence points to neither machine alone.`,
+          what:
+            sign === "packets"
+              ? `Packets between the machines ${a} and ${b} are lost (${countsText(counts)}), so their calls are slow or fail.`
+              : `Calls between the machines ${a} and ${b} ${seen}, and the evidence points to neither machine alone.`,
           fix: `ping -c 50 ${b}    # on ${a}, to measure the packet loss. Then check the links and firewalls between the two machines`,
         };
       }),

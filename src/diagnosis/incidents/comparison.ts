@@ -56,7 +56,7 @@ export function standsOut(suspect: Counts, rest: Counts, minRatio: number = CLEA
 }
 
 /** Returns the G statistic, which grows with the difference between the two shares and with the counts. */
-export function contrastOf(a: Counts, b: Counts): number {
+function contrastOf(a: Counts, b: Counts): number {
   return 2 * (logLikelihood(a) + logLikelihood(b) - logLikelihood(sumOf([a, b])));
 }
 

@@ -1,5 +1,6 @@
 import type { AttemptEvidence } from "../../telemetry/core/health/attempt-evidence.ts";
 import type { PathEvidence } from "../../telemetry/core/health/machine-paths.ts";
+import type { LossEvidence } from "../../telemetry/core/health/packet-losses.ts";
 import type { TrafficIncidents } from "../../telemetry/core/health/service-health.ts";
 import type {
   CallEvidence,
@@ -10,6 +11,7 @@ import type {
 export interface MeshEvidence {
   readonly services: readonly ServiceEvidence[];
   readonly paths: readonly PathEvidence[];
+  readonly losses: readonly LossEvidence[];
   /** Lists the instances in service on these machines. It reads every instance, so call it only for suspect machines. */
   readonly census: (machines: ReadonlySet<string>) => MachineCensus;
 }

@@ -1,6 +1,7 @@
 /** Finds the faults that several services share: a machine, or the network path between two machines. */
 import { findCulprits, isErrorResponse } from "./culprits.ts";
 import type { InstanceEvidence, MeshEvidence, ServiceEvidence } from "./evidence.ts";
+import { findLossyPaths } from "./lossy-paths.ts";
 import { distinct, type FailingPath, findPaths, type OwnFaults } from "./paths.ts";
 
 /** This share of a machine's instances must fail. An instance without calls shows no failure. */
@@ -19,7 +20,9 @@ export function findNetworkFaults(
   evidence: MeshEvidence,
   own: OwnFaults,
 ): { readonly machines: FailingMachine[]; readonly paths: FailingPath[] } {
-  const paths = findPaths(evidence, own);
+  const lossy = findLossyPaths(evidence);
+  // Where agents have measured a loss, the delays on other paths are more likely its effect than a second fault.
+  const paths = lossy.length > 0 ? lossy : findPaths(evidence, own);
   const onPaths = new Set(paths.flatMap(({ services }) => services));
   const failing = findMachines(evidence, own, onPaths);
   const byMachine = new Map(failing.map((one) => [one.machine, one]));

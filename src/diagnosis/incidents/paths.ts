@@ -4,10 +4,8 @@ import { OTHER_MACHINES, type PathEvidence } from "../../telemetry/core/health/m
 import type { Origin } from "./call-graph.ts";
 import {
   type Counts,
-  contrastOf,
   keepsGoingWrong,
   NEARLY_ALL,
-  SECOND_HAND_RATIO,
   shareOf,
   standsOut,
   staysEjected,
@@ -25,7 +23,8 @@ export interface FailingPath {
   /** The called services. */
   readonly services: readonly string[];
   readonly counts: Counts;
-  readonly isEjected: boolean;
+  /** What `counts` counts, unless the only sign is that callers eject the instances. */
+  readonly sign: "packets" | "calls" | "ejection";
 }
 
 /** The services whose failures are their own, by name. */
@@ -42,8 +41,6 @@ interface Leg {
   readonly seen: PathEvidence;
   /** What the callers on all other machines see of the same instance. */
   readonly witnesses: readonly PathEvidence[];
-  /** What the same machine sees of the service's instances on other machines. */
-  readonly siblings: readonly PathEvidence[];
 }
 
 export function findPaths(evidence: MeshEvidence, own: OwnFaults): FailingPath[] {
@@ -56,24 +53,12 @@ export function findPaths(evidence: MeshEvidence, own: OwnFaults): FailingPath[]
     const direct = legs.filter((leg) => !isShared(leg));
     return direct.some(isCleanOrigin) && blamesPath(direct, own);
   });
-  // In a cycle, the calls on other paths suffer at second hand, so only the clearest path counts.
-  const inCycles = new Set(
-    [...own.values()].flatMap((one) => (failsForEveryone(one) ? [] : (one.cycle ?? []))),
-  );
-  const clarity = (legs: readonly Leg[]): number => contrastOf(seenOn(legs), controlOf(legs));
-  const [clearest] = pairs
-    .filter((legs) =>
-      legs.some((leg) => inCycles.has(leg.service.name) && isCallerCleared(leg, own)),
-    )
-    .filter((legs) => keepsGoingWrong(seenOn(legs)) && !isDistance(legs))
-    .filter((legs) => standsOut(seenOn(legs), controlOf(legs), SECOND_HAND_RATIO))
-    .sort((a, b) => clarity(b) - clarity(a));
-  return (proven.length === 0 && clearest ? [clearest] : proven).flatMap((legs) =>
+  return proven.flatMap((legs) =>
     legs.slice(0, 1).map((first) => ({
       machines: pairOf(first),
       services: distinct(legs.map(({ service }) => service.name)),
       counts: seenOn(legs),
-      isEjected: legs.some(({ seen }) => staysEjected(seen)),
+      sign: legs.some(({ seen }) => staysEjected(seen)) ? "ejection" : "calls",
     })),
   );
 }
@@ -101,19 +86,7 @@ function legsOf({ services, paths }: MeshEvidence): Leg[] {
       if (service === undefined || instance?.state !== "serving" || instance.machine === "")
         return [];
       if ([OTHER_MACHINES, instance.machine].includes(seen.from)) return [];
-      const isElsewhere = (id: string): boolean =>
-        service.instances.some((one) => one.id === id && one.machine !== instance.machine);
-      const siblings = paths.filter(
-        (one) =>
-          one.service === seen.service && one.from === seen.from && isElsewhere(one.instance),
-      );
-      return {
-        service,
-        instance,
-        seen,
-        siblings,
-        witnesses: rows.filter(({ from }) => from !== seen.from),
-      };
+      return { service, instance, seen, witnesses: rows.filter(({ from }) => from !== seen.from) };
     }),
   );
 }
@@ -162,24 +135,6 @@ function blamesPath(legs: readonly Leg[], own: OwnFaults): boolean {
 
 export function failsForEveryone({ culprits }: OwnFault): boolean {
   return culprits?.instances.some((one) => shareOf(badAttempts(one)) >= NEARLY_ALL) === true;
-}
-
-/**
- * Returns what the legs would show on a sound network. Each leg is compared with other machines' calls to its instance,
- * or with its machine's calls to other instances, whichever are worse.
- */
-function controlOf(legs: readonly Leg[]): Counts {
-  return sumOf(
-    legs.map((leg) => {
-      const known = [seenElsewhere([leg]), sumOf(leg.siblings.map(badAttempts))].filter(
-        ({ total }) => total > 0,
-      );
-      const own = seenOn([leg]);
-      if (known.length === 0) return own;
-      const total = Math.min(own.total, ...known.map((one) => one.total));
-      return { ...own, total, bad: total * Math.max(...known.map(shareOf)) };
-    }),
-  );
 }
 
 /** A caller can also fail by itself, with a bad request or a short timeout. It then fails at every instance. */

@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { AttemptTarget } from "../../shared/core/attempt-target.ts";
+import { isThisMachine } from "../../shared/core/loopback.ts";
 import { startPeerTimeout } from "../../shared/core/peer-timeout.ts";
 import { ConnectTimeoutError } from "../../shared/network/connect-timeout.ts";
 import { closeIfLowOnFiles } from "../../shared/process/open-files.ts";
@@ -8,6 +9,7 @@ import type { MuxStream } from "../mux/mux-stream.ts";
 import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
 import type { DeferredBytes } from "./deferred-bytes.ts";
 import { openEndpointSocket, type PoolTlsSupport } from "./endpoint-socket.ts";
+import { PACKET_LOSS } from "./packet-loss.ts";
 import { resetSocket } from "./reset-socket.ts";
 import { mustAwaitDrain, writeBorrowedBytes } from "./socket-writer.ts";
 import { isPortConflict, SourcePorts } from "./source-ports.ts";
@@ -92,6 +94,10 @@ function readFrom(stream: MuxStream, received: (bytes: Buffer) => boolean): Sock
   ) as unknown as Socket;
 }
 
+function isOnOwnNetwork({ address, isExternal }: AttemptTarget): boolean {
+  return address.kind !== "unix" && !isExternal && !isThisMachine(address.value);
+}
+
 export class EndpointConnection implements RequestCarrier {
   user: ConnectionUser | undefined;
   answeredCount = 0;
@@ -158,6 +164,8 @@ export class EndpointConnection implements RequestCarrier {
     this.socket.on("connect", () => {
       this.#cancelTimeout();
       if (closeIfLowOnFiles(this.socket, "dialled")) return;
+      if (stream === undefined && !isProbe && isOnOwnNetwork(target))
+        PACKET_LOSS.follow(this.socket, target.address.value);
       if (target.tls === undefined || stream !== undefined) this.#connected();
       else
         this.#cancelTimeout = this.startOpenTimeout(

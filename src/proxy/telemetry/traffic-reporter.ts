@@ -9,8 +9,10 @@ import {
   asPossibleSources,
   EMPTY_INBOUND,
   type EndpointTraffic,
+  type PacketCounts,
   type ServiceTraffic,
 } from "../../telemetry/core/traffic-report.ts";
+import { PACKET_LOSS } from "../connections/packet-loss.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { AttemptStats, ServiceStats } from "./service-stats.ts";
 
@@ -57,6 +59,7 @@ export class TrafficReporter {
       source: soleSource(sources),
       possibleSources: asPossibleSources(sources),
       endpoints: this.#endpointsOf(loads, stats),
+      packets: takePackets(loads),
       requests,
       hadInstances: stats.begun > 0,
       routes: routes ?? [],
@@ -114,6 +117,17 @@ export function withoutOperations(traffic: ServiceTraffic): ServiceTraffic {
   const rows = new RequestRows();
   for (const row of traffic.requests) rows.add({ ...row, operation: "" });
   return { ...traffic, requests: rows.all };
+}
+
+/** Removes and returns the packets to the endpoints' addresses, so that only one service reports them. */
+function takePackets(loads: ReadonlySet<EndpointLoad>): PacketCounts[] {
+  const packets = PACKET_LOSS.latest(performance.now());
+  if (packets.size === 0) return [];
+  return [...loads].flatMap(({ endpoint: { address } }) => {
+    const counts = packets.get(address.value);
+    packets.delete(address.value);
+    return counts ?? [];
+  });
 }
 
 function isEncrypted({ candidates, transport }: UpstreamService): boolean {

@@ -64,6 +64,13 @@ export interface Period {
   readonly endedAgoMs: number;
 }
 
+/** The TCP packets with data that an agent has sent to one address, and those of them that it had to send again. */
+export interface PacketCounts {
+  readonly address: string;
+  readonly sent: number;
+  readonly lost: number;
+}
+
 interface CommonTraffic {
   readonly namespace: string;
   readonly service: string;
@@ -87,6 +94,8 @@ export interface OutboundTraffic extends CommonTraffic {
   /** Whether the caller has reached instances of the service before, which shows that the name is not a typo. */
   readonly hadInstances: boolean;
   readonly routes: readonly RouteTraffic[];
+  /** Lists only addresses with a recent loss. A sum of reports keeps the first list, as a sample. */
+  readonly packets: readonly PacketCounts[];
   /** Whether the caller reaches all endpoints by TLS. */
   readonly isEncrypted: boolean;
   /** A replica sets this if no service has the name. Only `unavailable` is counted then. */
@@ -126,6 +135,7 @@ export const EMPTY_OUTBOUND: Omit<OutboundTraffic, "namespace" | "service"> = {
   unavailable: 0,
   hadInstances: false,
   routes: [],
+  packets: [],
   isEncrypted: false,
 };
 

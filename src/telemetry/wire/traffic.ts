@@ -67,6 +67,11 @@ function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
       latencySumMs: row.latencySumMs,
     })),
     countsRequests: true,
+    packets: fields.packets.map((row) => ({
+      ...row,
+      sent: uint32(row.sent),
+      lost: uint32(row.lost),
+    })),
     routes: fields.routes.map((row) => ({
       ...row,
       succeeded: uint32(row.succeeded),
@@ -128,6 +133,7 @@ function outboundFromWire(message: ServiceMessage): OutboundTraffic {
     unavailable: message.unavailable,
     hadInstances: message.hadInstances,
     routes: message.routes,
+    packets: message.packets,
     isEncrypted: message.isEncrypted,
   };
 }

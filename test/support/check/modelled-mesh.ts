@@ -13,7 +13,7 @@ import {
 import { AttemptCounter } from "../../../src/telemetry/core/attempt-counter.ts";
 import { recordLatency } from "../../../src/telemetry/core/latency-histogram.ts";
 import { RequestRows } from "../../../src/telemetry/core/request-rows.ts";
-import { EMPTY_OUTBOUND } from "../../../src/telemetry/core/traffic-report.ts";
+import { EMPTY_OUTBOUND, type PacketCounts } from "../../../src/telemetry/core/traffic-report.ts";
 import { aControlPlane, aRegisterInput, quietLog } from "../control-plane/control-plane.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
 
@@ -22,6 +22,7 @@ export const SERVER_ERROR: RequestResult = { outcome: "server_error", cause: "50
 /** Requests go this many calls deep, which ends those in a cycle. */
 const MAX_DEPTH = 4;
 const TIMEOUT_MS = 5_000;
+const RETRANSMISSION_MS = 210;
 
 export interface ModelledInstance {
   readonly service: string;
@@ -43,6 +44,7 @@ interface Report {
   readonly call: ModelledCall;
   readonly requests: RequestRows;
   readonly attempts: Map<string, AttemptCounter>;
+  readonly packets: PacketCounts[];
 }
 
 export class ModelledMesh {
@@ -52,6 +54,8 @@ export class ModelledMesh {
   /** The alarms that were sent, in their order. */
   readonly sent: Alarm[] = [];
   fault: ModelledFault = () => undefined;
+  /** Whether the network loses the packet of a call once. */
+  losesPacket: (call: ModelledCall) => boolean = () => false;
   perSecond = 5;
   /** Whose calls an agent reports: those of its one service, of all services on its machine, or of unknown services. */
   agents: "own" | "shared" | "nameless" = "own";
@@ -137,11 +141,12 @@ export class ModelledMesh {
     const to = candidates[Math.floor(this.#random() * candidates.length)];
     if (to === undefined) throw new Error(`${service} has no instance`);
     const call = { from, to, operation: this.#random() < 0.04 ? "POST /pay" : "GET /" };
-    const fault = this.fault(call) ?? 0;
+    const lost = Number(this.losesPacket(call));
+    const fault = this.fault(call) ?? lost * RETRANSMISSION_MS;
     let { result, ms } =
       typeof fault === "number" ? this.#serve(to, depth, fault) : { result: fault, ms: 1 };
     if (ms >= TIMEOUT_MS) [result, ms] = [TIMEOUT_RESULT, TIMEOUT_MS];
-    this.#count(call, result, ms);
+    this.#count(call, result, ms, lost);
     return { result, ms };
   }
 
@@ -161,12 +166,13 @@ export class ModelledMesh {
     return { result: SUCCESS_RESULT, ms };
   }
 
-  #count(call: ModelledCall, result: RequestResult, ms: number): void {
+  #count(call: ModelledCall, result: RequestResult, ms: number, lost: number): void {
     const { from, to, operation } = call;
-    const { requests, attempts } = this.#reports.getOrInsertComputed(
+    const { requests, attempts, packets } = this.#reports.getOrInsertComputed(
       `${from.service} ${from.machine} ${to.service}`,
-      () => ({ call, requests: new RequestRows(), attempts: new Map() }),
+      () => ({ call, requests: new RequestRows(), attempts: new Map(), packets: [] }),
     );
+    packets.push({ address: to.machine, sent: 1 + lost, lost });
     const row = requests.rowOf(operation, to.id, result);
     row.count++;
     if (result === SUCCESS_RESULT) recordLatency(row, ms);
@@ -190,6 +196,7 @@ export class ModelledMesh {
       call: { from, to },
       requests,
       attempts,
+      packets,
     } of this.#reports.values()) {
       const endpoints = Array.from(attempts, ([id, counts]) => ({
         ...counts,
@@ -199,7 +206,7 @@ export class ModelledMesh {
       }));
       const names = { namespace: "default", service: to.service, ...this.#sourceOf(from) };
       this.plane.traffic.reported(
-        { ...EMPTY_OUTBOUND, ...names, endpoints, requests: requests.all },
+        { ...EMPTY_OUTBOUND, ...names, endpoints, packets, requests: requests.all },
         `${from.machine}:40000`,
       );
     }

@@ -15,6 +15,7 @@ import type { ServiceRules } from "../../../routing/core/service-rules.ts";
 import { type ServiceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { PathEvidence } from "../../../telemetry/core/health/machine-paths.ts";
 import { MeshHealth } from "../../../telemetry/core/health/mesh-health.ts";
+import type { LossEvidence } from "../../../telemetry/core/health/packet-losses.ts";
 import type { TrafficIncidents } from "../../../telemetry/core/health/service-health.ts";
 import { OTHER_SERVICES_LABEL } from "../../../telemetry/core/unknown-services.ts";
 import { collectMeshFacts, type MeshFactsSource, type ReplicaFacts } from "../admin/mesh-facts.ts";
@@ -70,6 +71,7 @@ export class AlarmFactsCollector {
     missing: readonly MissingAgent[],
     frozenElsewhere: readonly string[],
     pathsElsewhere: readonly PathEvidence[] = [],
+    lossesElsewhere: readonly LossEvidence[] = [],
   ): ReplicaFacts {
     const { admin } = this.#plane;
     const { nowMs, frozen } = admin.status();
@@ -88,7 +90,11 @@ export class AlarmFactsCollector {
       },
     );
     const paths = [...this.#health.paths.read(nowMs), ...pathsElsewhere];
-    const evidence = new EvidenceReader(this.#plane, this.#health, facts, nowMs).read(paths);
+    const losses = [...this.#health.losses.read(nowMs), ...lossesElsewhere];
+    const evidence = new EvidenceReader(this.#plane, this.#health, facts, nowMs).read(
+      paths,
+      losses,
+    );
     return Object.assign(facts, { causes: findCauses(evidence) });
   }
 

@@ -8,6 +8,7 @@ import type { LeaderElection } from "../../../shared/nats/leadership.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
 import { repeatEvery } from "../../../shared/timing/repeat.ts";
 import type { PathEvidence } from "../../../telemetry/core/health/machine-paths.ts";
+import type { LossEvidence } from "../../../telemetry/core/health/packet-losses.ts";
 import { diagnoseMesh } from "../admin/findings-page.ts";
 import type { ReplicaFacts } from "../admin/mesh-facts.ts";
 import type { PersistedDocument } from "../saved-body.ts";
@@ -92,6 +93,7 @@ export class AlarmMonitor {
       readonly atMs: number;
       readonly problems: readonly AlarmProblem[];
       readonly paths: readonly PathEvidence[];
+      readonly losses: readonly LossEvidence[];
     }
   >();
   readonly #stopping = new AbortController();
@@ -181,7 +183,7 @@ export class AlarmMonitor {
     this.#traffic.adoptEmptyServices(saved?.emptyServices);
     if (this.#options.peers === undefined) {
       this.#traffic.adopt(this.#incidents);
-      for (const alarm of saved?.firing ?? []) this.#tracker.adopt(alarm, clock.nowMs());
+      for (const alarm of saved?.firing ?? []) this.#tracker.restore(alarm, clock.nowMs());
     }
     const stopObserving = this.#traffic.start();
     const unsubscribe = this.#topic.subscribe((message) => this.#hear(fromAlarmsMessage(message)));
@@ -232,6 +234,7 @@ export class AlarmMonitor {
       this.#missing.list(),
       frozen.map(({ subject }) => subject),
       peers.flatMap(({ paths }) => paths),
+      peers.flatMap(({ losses }) => losses),
     );
     // The advice of each rule must address the replica as the asking command does.
     if (question?.serverAddress)
@@ -289,10 +292,11 @@ export class AlarmMonitor {
     unknownNames,
     emptyServices,
     paths = [],
+    losses = [],
     ...agents
   }: SharedAlarmState): void {
     const nowMs = this.#options.clock.nowMs();
-    this.#heard.set(replica, { atMs: nowMs, problems, paths });
+    this.#heard.set(replica, { atMs: nowMs, problems, paths, losses });
     this.#traffic.adopt(incidents ?? []);
     this.#traffic.adoptUnknownNames(unknownNames);
     this.#traffic.adoptEmptyServices(emptyServices);
@@ -355,6 +359,7 @@ export class AlarmMonitor {
       emptyServices: this.#traffic.emptyServices(),
       unknownNames: this.#traffic.unknownNames(),
       paths: this.#traffic.health.paths.read(clock.nowMs()),
+      losses: this.#traffic.health.losses.read(clock.nowMs()),
       ...this.#missing.report(clock.nowMs()),
       ...(isTelling && { told: this.#told }),
     });

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import {
+  type ModelledCall,
   type ModelledFault,
   ModelledMesh,
   SERVER_ERROR,
@@ -30,14 +31,18 @@ async function aMesh(
   return { mesh, random };
 }
 
-async function applyRoute({ plane }: ModelledMesh, name: string): Promise<void> {
+async function applyRoute(
+  { plane }: ModelledMesh,
+  name: string,
+  spec: object = { rules: [{ timeout: "1s" }] },
+): Promise<void> {
   const route = {
     kind: "Route",
     namespace: "default",
     name,
     etag: "",
     source: "",
-    spec: JSON.stringify({ rules: [{ timeout: "1s" }] }),
+    spec: JSON.stringify(spec),
   };
   await plane.access.resources.apply({ name: "ana", peer: "" }, [route], {
     isValidateOnly: false,
@@ -332,6 +337,35 @@ test("the diagnosis of one namespace omits the services of another", async () =>
   expect(await mesh.findings("shop")).toEqual([]);
 });
 
+function crosses({ from, to }: ModelledCall, pair: readonly string[]): boolean {
+  return from.machine !== to.machine && pair.includes(from.machine) && pair.includes(to.machine);
+}
+
+test("measured packet loss is a finding only while it lasts, and background loss is none", async () => {
+  const { mesh, random } = await aMesh();
+  mesh.losesPacket = () => random() < 0.002;
+  await mesh.run(60);
+  expect(await mesh.findings()).toEqual([]);
+  mesh.losesPacket = (call) => crosses(call, MACHINES.slice(1, 3)) && random() < 0.25;
+  await mesh.run(20);
+  expect((await mesh.findings())[0]?.what).toMatch(
+    /^Packets between the machines 10.0.0.2 and 10.0.0.3 are lost \([12]\d %/,
+  );
+  mesh.losesPacket = () => false;
+  await mesh.run(30);
+  expect(await mesh.findings()).toEqual([]);
+});
+
+test("packets to an address that has left the mesh are no fault of the network", async () => {
+  const { mesh } = await aMesh();
+  const packets = [{ address: "10.0.0.77", sent: 2, lost: 2 }];
+  for (let second = 0; second < 10; second++) {
+    mesh.plane.traffic.reported(aTrafficReport({ service: "rates", packets }), "10.0.0.1:40000");
+    await mesh.run(1);
+  }
+  expect(await mesh.findings()).toEqual([]);
+});
+
 /** Draws six services that call each other, in cycles too. The last service has a caller. */
 function aCallGraph(random: () => number): Record<string, string[]> {
   const names = ["a", "b", "c", "d", "e", "f"];
@@ -389,16 +423,11 @@ const INJECTIONS: Readonly<Record<string, Injection>> = {
       to.machine === machine ? { outcome: "no_response", cause: "no connection" } : undefined;
     return { fault, names: new RegExp(`^machine ${machine}: `) };
   },
-  "packet loss between two machines"(_, random) {
+  "packet loss between two machines"(mesh, random) {
     const first = Math.floor(random() * 3);
     const pair: readonly string[] = MACHINES.slice(first, first + 2);
-    const fault: ModelledFault = ({ from, to }) =>
-      from.machine !== to.machine &&
-      pair.includes(from.machine) &&
-      pair.includes(to.machine) &&
-      random() < 0.45
-        ? 210 * 2 ** Math.floor(random() ** 3 * 5)
-        : undefined;
+    mesh.losesPacket = (call) => crosses(call, pair) && random() < 0.25;
+    const fault: ModelledFault = () => undefined;
     return { fault, names: new RegExp(`^network between ${pair.join(" and ")}: `) };
   },
 };
@@ -437,4 +466,43 @@ test("in drawn call graphs, rare failures and a pause of all processes are no pr
     await mesh.run(30);
     expect.soft(await mesh.findings(), `seed ${seed}`).toEqual([]);
   }
+});
+
+test("a service that loses its last instance does not end the alarm about its errors", async () => {
+  const { mesh } = await aMesh({ orders: [] });
+  mesh.fault = () => SERVER_ERROR;
+  await mesh.run(80);
+  for (const { id } of mesh.instances)
+    mesh.plane.replica.register(
+      aRegisterInput({
+        service: "orders",
+        id,
+        health: "unhealthy",
+        generation: 2,
+        leaseMs: 300_000,
+      }),
+    );
+  mesh.instances.length = 0;
+  for (let second = 0; second < 100; second++) {
+    const requests = [
+      { ...SERVER_ERROR, operation: "GET /", endpoint: "", count: 5, latency: [], latencySumMs: 0 },
+    ];
+    mesh.plane.traffic.reported(aTrafficReport({ service: "orders", unavailable: 5, requests }));
+    mesh.clock.advance(1_000);
+  }
+  expect(await mesh.findings()).toMatchObject([
+    { id: "service-without-endpoints" },
+    { id: "service-errors", causedBy: { id: "service-without-endpoints" } },
+  ]);
+  expect(mesh.metrics()).toMatch(/weir_alarms\{[^}]*service-errors[^}]*\} 1/);
+});
+
+test("a broken Route is dated by its change, however long it lasts", async () => {
+  const { mesh } = await aMesh();
+  await applyRoute(mesh, "stock", { backends: [{ subset: { version: "v9" } }] });
+  mesh.clock.advance(50_000);
+  expect((await mesh.findings())[0]).toMatchObject({
+    id: "service-route-fails",
+    what: expect.stringContaining("The Route stock was changed 1s before"),
+  });
 });

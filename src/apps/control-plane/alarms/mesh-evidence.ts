@@ -24,6 +24,7 @@ import {
 import type { AttemptEvidence } from "../../../telemetry/core/health/attempt-evidence.ts";
 import type { PathEvidence } from "../../../telemetry/core/health/machine-paths.ts";
 import type { MeshHealth } from "../../../telemetry/core/health/mesh-health.ts";
+import type { LossEvidence } from "../../../telemetry/core/health/packet-losses.ts";
 import type { TrafficIncidents } from "../../../telemetry/core/health/service-health.ts";
 import { NO_STREAK } from "../../../telemetry/core/health/streak.ts";
 import { NO_CALLS } from "../../../telemetry/core/health/traffic-breakdown.ts";
@@ -87,7 +88,7 @@ export class EvidenceReader {
   }
 
   /** @param paths what the agents of all replicas have seen, by service key */
-  read(paths: readonly PathEvidence[]): MeshEvidence {
+  read(paths: readonly PathEvidence[], losses: readonly LossEvidence[]): MeshEvidence {
     const { services = [], failingRoutes = [], unknownServices = [] } = this.#facts;
     const registered = new Map(services.map((one) => [serviceKey(one.namespace, one.name), one]));
     const brokenRoutes = new Set(failingRoutes.map(({ name }) => name));
@@ -105,6 +106,7 @@ export class EvidenceReader {
     return {
       services: [...troubled, ...unknown.map(unknownServiceEvidence)],
       paths: paths.map((one) => ({ ...one, service: cliNameOfKey(one.service) })),
+      losses,
       census: (machines) => this.#census(machines),
     };
   }

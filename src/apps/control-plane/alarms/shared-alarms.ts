@@ -1,9 +1,10 @@
 import { z } from "zod";
 import type { PathEvidence } from "../../../telemetry/core/health/machine-paths.ts";
+import type { LossEvidence } from "../../../telemetry/core/health/packet-losses.ts";
 import { fromJsonBytes } from "../topic.ts";
 import { type Alarm, type AlarmProblem, alarmKey, latestByKey } from "./core/alarm.ts";
 import type { MissingAgentsReport } from "./core/missing-agents.ts";
-import { sharedPathSchema } from "./shared-paths.ts";
+import { sharedLossSchema, sharedPathSchema } from "./shared-paths.ts";
 import {
   type SharedIncident,
   type SharedUnknownName,
@@ -39,6 +40,7 @@ export const alarmsSchema = z.object({
   emptyServices: z.array(sharedUnknownNameSchema).optional(),
   firing: z.array(alarm).optional(),
   paths: z.array(sharedPathSchema).optional(),
+  losses: z.array(sharedLossSchema).optional(),
   alarms: z.array(alarm),
   told: z.record(z.string(), z.array(z.string())).optional(),
   /** For each channel, the alarms that it has sent in place of their replacements in `alarms`. */
@@ -53,6 +55,7 @@ export interface SharedAlarmState extends MissingAgentsReport {
   readonly unknownNames?: readonly SharedUnknownName[] | undefined;
   readonly emptyServices?: readonly SharedUnknownName[] | undefined;
   readonly paths?: readonly PathEvidence[] | undefined;
+  readonly losses?: readonly LossEvidence[] | undefined;
   /** The active alarms about services, whether or not a channel has sent them. Only the state file has this field. */
   readonly firing?: readonly Alarm[] | undefined;
   /** The alarms that each channel has sent. Only the sending replica sets this field. */
@@ -68,6 +71,7 @@ export function toAlarmsMessage({
   emptyServices = [],
   firing = [],
   paths = [],
+  losses = [],
   ...shared
 }: SharedAlarmState): AlarmsMessage {
   const alarms = latestByKey([...(told?.values() ?? [])].flat());
@@ -87,6 +91,7 @@ export function toAlarmsMessage({
     ...(emptyServices.length > 0 && { emptyServices: emptyServices.slice(0, MAX_ITEMS) }),
     ...(firing.length > 0 && { firing: firing.slice(0, MAX_ITEMS) }),
     ...(paths.length > 0 && { paths: [...paths] }),
+    ...(losses.length > 0 && { losses: [...losses] }),
     alarms: [...alarms.values()].slice(0, MAX_ITEMS),
     ...(keys && { told: Object.fromEntries(keys) }),
     ...(outdated.length > 0 && { outdated: Object.fromEntries(outdated) }),

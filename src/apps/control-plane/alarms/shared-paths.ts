@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { PathEvidence } from "../../../telemetry/core/health/machine-paths.ts";
+import type { LossEvidence } from "../../../telemetry/core/health/packet-losses.ts";
 
 const streak = z.object({
   bad: z.number(),
@@ -19,4 +20,10 @@ export const sharedPathSchema: z.ZodType<PathEvidence> = z.object({
   delayed: streak,
   cause: z.string(),
   ejection: z.object({ forMs: z.number(), sinceLastMs: z.number() }).optional(),
+});
+
+export const sharedLossSchema: z.ZodType<LossEvidence> = z.object({
+  from: z.string(),
+  to: z.string(),
+  lost: streak,
 });

@@ -72,9 +72,11 @@ export class TrafficIncidentMonitor {
       store: { observers },
       agentObservers,
     } = this.#plane.traffic;
-    const { paths } = this.health;
+    const { paths, losses } = this.health;
     const recordPath = (traffic: OutboundTraffic, peer: string): void => {
       if (paths.isWatching) paths.record(traffic, machineOfPeer(peer), this.#clock.nowMs());
+      for (const packets of traffic.packets)
+        losses.record(machineOfPeer(peer), packets, this.#clock.nowMs());
     };
     agentObservers.add(recordPath);
     const record = this.health.record.bind(this.health);

@@ -116,6 +116,21 @@ export interface ServiceTraffic {
    * more than 16 services is ignored.
    */
   possibleSources: string[];
+  /**
+   * The packets to those addresses of the endpoints to which the agent has recently lost packets. If several services
+   * share an address, only one of them reports it.
+   */
+  packets: PacketCounts[];
+}
+
+/** The TCP packets with data that an agent has sent to one address. */
+export interface PacketCounts {
+  /** The address, as the instances have registered it. */
+  address: string;
+  /** The number of packets, including those that were sent again. */
+  sent: number;
+  /** The number of packets that were sent again and did not arrive twice. */
+  lost: number;
 }
 
 /** A period in the past. It is relative to the time of sending, so that clocks need not agree. */
@@ -354,6 +369,7 @@ function createBaseServiceTraffic(): ServiceTraffic {
     seconds: 0,
     late: undefined,
     possibleSources: [],
+    packets: [],
   };
 }
 
@@ -406,6 +422,9 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
     }
     for (const v of message.possibleSources) {
       writer.uint32(322).string(v!);
+    }
+    for (const v of message.packets) {
+      PacketCounts.encode(v!, writer.uint32(330).fork()).join();
     }
     return writer;
   },
@@ -549,6 +568,82 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
             }
 
             message.possibleSources.push(reader.string());
+            continue;
+          }
+          case 41: {
+            if (tag !== 330) {
+              break;
+            }
+
+            message.packets.push(PacketCounts.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePacketCounts(): PacketCounts {
+  return { address: "", sent: 0, lost: 0 };
+}
+
+export const PacketCounts: MessageFns<PacketCounts> = {
+  encode(message: PacketCounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.address !== "") {
+      writer.uint32(10).string(message.address);
+    }
+    if (message.sent !== 0) {
+      writer.uint32(16).uint32(message.sent);
+    }
+    if (message.lost !== 0) {
+      writer.uint32(24).uint32(message.lost);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PacketCounts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePacketCounts();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.sent = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.lost = reader.uint32();
             continue;
           }
         }

@@ -1,6 +1,7 @@
 import { type ServiceKey, serviceKey } from "../../../shared/core/names.ts";
 import type { OutboundTraffic } from "../traffic-report.ts";
 import { MachinePaths } from "./machine-paths.ts";
+import { PacketLosses } from "./packet-losses.ts";
 import {
   ServiceHealth,
   TRAFFIC_SYMPTOMS,
@@ -20,6 +21,7 @@ export interface ServiceIncident extends Omit<TrafficIncident, "earlier"> {
 /** Holds the `ServiceHealth` of every service that has received traffic. */
 export class MeshHealth {
   readonly paths = new MachinePaths();
+  readonly losses = new PacketLosses();
   #thresholds: TrafficThresholds;
   readonly #services = new Map<ServiceKey, ServiceHealth>();
 

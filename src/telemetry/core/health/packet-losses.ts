@@ -1,0 +1,42 @@
+import { ALARM_WINDOW_MS } from "../stats-windows.ts";
+import type { PacketCounts } from "../traffic-report.ts";
+import { admitRow, forgetRows, type RowLimits } from "./evidence-rows.ts";
+import { type Streak, StreakCounter } from "./streak.ts";
+
+const LIMITS: RowLimits = { anyRows: 0, maxRows: 256 };
+
+/** The packets that the agents on one machine have lost on their way to another machine. */
+export interface LossEvidence {
+  readonly from: string;
+  readonly to: string;
+  readonly lost: Streak;
+}
+
+interface LossRow extends Pick<LossEvidence, "from" | "to"> {
+  readonly counter: StreakCounter;
+  usedAtMs: number;
+}
+
+/** Counts the packets between the pairs of machines that have recently lost some. */
+export class PacketLosses {
+  readonly #rows = new Map<string, LossRow>();
+
+  record(from: string, { address: to, sent, lost }: PacketCounts, nowMs: number): void {
+    const newRow = (): LossRow => ({ from, to, counter: new StreakCounter(), usedAtMs: nowMs });
+    const row = admitRow(this.#rows, `${from} ${to}`, lost > 0, LIMITS, newRow);
+    if (row === undefined) return;
+    row.counter.add(lost, sent, nowMs);
+    // Background loss ends its streak at once, and must not keep its row.
+    if (row.counter.read(nowMs).bad === 0) this.#rows.delete(`${from} ${to}`);
+    else row.usedAtMs = nowMs;
+  }
+
+  read(nowMs: number): LossEvidence[] {
+    forgetRows(this.#rows, nowMs - ALARM_WINDOW_MS);
+    return Array.from(this.#rows.values(), ({ from, to, counter }) => ({
+      from,
+      to,
+      lost: counter.read(nowMs),
+    }));
+  }
+}
