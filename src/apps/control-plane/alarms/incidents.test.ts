@@ -483,12 +483,13 @@ test("a service that loses its last instance does not end the alarm about its er
       }),
     );
   mesh.instances.length = 0;
+  mesh.perSecond = 0;
   for (let second = 0; second < 100; second++) {
     const requests = [
       { ...SERVER_ERROR, operation: "GET /", endpoint: "", count: 5, latency: [], latencySumMs: 0 },
     ];
     mesh.plane.traffic.reported(aTrafficReport({ service: "orders", unavailable: 5, requests }));
-    mesh.clock.advance(1_000);
+    await mesh.run(1);
   }
   expect(await mesh.findings()).toMatchObject([
     { id: "service-without-endpoints" },
