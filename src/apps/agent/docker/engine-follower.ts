@@ -49,7 +49,7 @@ interface FollowedContainer {
   container: Container | undefined;
   signals: readonly SentSignal[];
   /** The latest `die` and `oom` events. An inspection shows neither once the container has restarted or is removed. */
-  died?: Pick<ContainerExit, "code" | "atMs">;
+  died?: Pick<ContainerExit, "code" | "atMs"> | undefined;
   outOfMemoryAtMs?: number;
   connectedAtMs: number | undefined;
   /** When the inspection that returned `container` began. That state already reflects all earlier events. */
@@ -200,6 +200,8 @@ export class EngineFollower {
     followed.isOffBridge = false;
     // Older engines set StartedAt after the process has started, so only this event precedes all of its calls.
     if (Action === "connect") followed.connectedAtMs = Math.floor(atMs);
+    // A later lack of memory is that of the new process.
+    if (Action === "start") followed.died = undefined;
     if (Action === "kill") {
       const others = signals.filter((one) => one.atMs !== atMs);
       followed.signals = [...others, { signal: Number(Attributes["signal"]), atMs }].slice(
