@@ -22,6 +22,11 @@ test("an alarm stands for the effects that begin with its problem", () => {
   expect(sentAfter([30, CAUSE], [70, CAUSE, CAUSED])).toEqual(["db"]);
 });
 
+test("an effect that becomes muted stays covered", () => {
+  const muted = { ...EFFECT, isMuted: true };
+  expect(sentAfter([70, CAUSE, CAUSED], [70, CAUSE, muted])).toEqual(["db"]);
+});
+
 test("an old alarm does not stand for an effect that begins much later", () => {
   expect(sentAfter([3_600, CAUSE], [70, CAUSE, CAUSED])).toEqual(["db", "web"]);
 });

@@ -155,7 +155,9 @@ export class AlarmTracker<Facts> {
       const gapMs = entry.alarm === undefined ? PENDING_GAP_MS : this.#options.resolveAfterMs;
       if (entry.seenMs < nowMs && nowMs - entry.seenMs >= gapMs) this.#entries.delete(key);
     }
-    const present = problems.flatMap((problem) => this.#entries.get(alarmKey(problem)) ?? []);
+    const present = problems
+      .filter(({ isMuted }) => !isMuted)
+      .flatMap((problem) => this.#entries.get(alarmKey(problem)) ?? []);
     const incidents = Map.groupBy(present, ({ problem }) => problem.causedBy ?? alarmKey(problem));
     for (const [key, entries] of incidents) {
       const cause = this.#entries.get(key);
@@ -163,7 +165,7 @@ export class AlarmTracker<Facts> {
       if (cause !== undefined) this.#followEffects(cause, effects, nowMs, wallMs);
       this.#chooseAlarms(cause, effects, nowMs);
     }
-    // This also reaches the entries that belong to no incident of this poll, because they are paused.
+    // This also reaches the entries that belong to no incident of this poll, because they are paused or muted.
     for (const entry of this.#entries.values()) entry.coveredBy = this.#validCover(entry);
   }
 
@@ -230,7 +232,7 @@ export class AlarmTracker<Facts> {
       announcedMs: Math.max(SAME_INCIDENT_MS, resolveAfterMs),
       remainderMs: resolveAfterMs,
     });
-    this.#fireIfLasted(entry, this.#forMs(rule), nowMs, wallMs);
+    if (!problem.isMuted) this.#fireIfLasted(entry, this.#forMs(rule), nowMs, wallMs);
   }
 
   /** Fires if the problem, or a part of it that its alarm has not announced, has lasted for `forMs`. */
