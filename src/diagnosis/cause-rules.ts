@@ -13,6 +13,7 @@ import { type Counts, shareOf, staysEjected, sumOf } from "./incidents/compariso
 import type { Culprits } from "./incidents/culprits.ts";
 import { circumstancesText, culpritNames, explainProblem } from "./incidents/explanation.ts";
 import type { FailingMachine } from "./incidents/network.ts";
+import type { FailingPath } from "./incidents/paths.ts";
 import {
   abbreviateList,
   type DiagnosisRule,
@@ -77,17 +78,12 @@ export const CAUSE_RULES: readonly DiagnosisRule[] = [
       causes?.paths.map((path) => {
         const {
           machines: [a, b],
-          counts,
-          sign,
+          others,
         } = path;
-        const seen =
-          sign === "ejection" ? "keep failing" : `are delayed or lost (${countsText(counts)})`;
+        const more = others ? ` Paths to ${abbreviateList(others)} are affected too.` : "";
         return {
           subject: pathSubject(path),
-          what:
-            sign === "packets"
-              ? `Packets between the machines ${a} and ${b} are lost (${countsText(counts)}), so their calls are slow or fail.`
-              : `Calls between the machines ${a} and ${b} ${seen}, and the evidence points to neither machine alone.`,
+          what: pathText(path) + more,
           fix: `ping -c 50 ${b}    # on ${a}, to measure the packet loss. Then check the links and firewalls between the two machines`,
         };
       }),
@@ -179,6 +175,13 @@ function instancesText(culprits: Culprits): string {
       `attempts at ${names} fail or get no response${details && ` (${details})`}${culprits.isNarrow && instances.length === 1 ? ejected : ""}`,
     ) + others
   );
+}
+
+function pathText({ machines: [a, b], counts, sign }: FailingPath): string {
+  if (sign === "packets")
+    return `Packets between the machines ${a} and ${b} are lost (${countsText(counts)}).`;
+  const seen = sign === "ejection" ? "keep failing" : `are delayed or lost (${countsText(counts)})`;
+  return `Calls between the machines ${a} and ${b} ${seen}, and the evidence points to neither machine alone.`;
 }
 
 function machineText({

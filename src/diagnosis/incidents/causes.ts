@@ -125,7 +125,9 @@ function placeOf(
     return undefined;
   const reached = own?.cycle === undefined || failsForEveryone(own) ? [service.name] : own.cycle;
   const path = paths.find(
-    (one) => one.services.some((name) => reached.includes(name)) && isWithin(one.machines),
+    (one) =>
+      one.services.some((name) => reached.includes(name)) &&
+      isWithin([...one.machines, ...(one.others ?? [])]),
   );
   return path && pathSubject(path);
 }

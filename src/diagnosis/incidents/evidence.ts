@@ -27,6 +27,8 @@ export interface Resident {
   readonly machine: string;
   /** Whether the instance's heartbeats are overdue. */
   readonly isSilent: boolean;
+  readonly isUnhealthy: boolean;
+  readonly ageMs: number;
 }
 
 export interface ServiceEvidence {

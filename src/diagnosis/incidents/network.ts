@@ -21,17 +21,24 @@ export function findNetworkFaults(
   own: OwnFaults,
 ): { readonly machines: FailingMachine[]; readonly paths: FailingPath[] } {
   const lossy = findLossyPaths(evidence);
-  // Where agents have measured a loss, the delays on other paths are more likely its effect than a second fault.
-  const paths = lossy.length > 0 ? lossy : findPaths(evidence, own);
+  const inferred = findPaths(evidence, own).filter(
+    (path) => !lossy.some((one) => explains(one, path)),
+  );
+  const paths = [...lossy, ...inferred];
+  const pathsAt = Map.groupBy(
+    paths.flatMap((path) => path.machines.map((machine) => ({ machine, path }))),
+    ({ machine }) => machine,
+  );
+  const hasSeveral = (machine: string): boolean => (pathsAt.get(machine)?.length ?? 0) > 1;
   const onPaths = new Set(paths.flatMap(({ services }) => services));
   const failing = findMachines(evidence, own, onPaths);
   const byMachine = new Map(failing.map((one) => [one.machine, one]));
-  for (const machine of new Set(paths.flatMap((path) => path.machines))) {
-    const its = paths.filter((path) => path.machines.includes(machine));
+  for (const [machine, ends] of pathsAt) {
+    const its = ends.map(({ path }) => path);
     const known = byMachine.get(machine);
-    if (its.length < 2 && known === undefined) continue;
-    const services = [...(known?.services ?? []), ...its.flatMap((path) => path.services)];
     const peers = its.flatMap((path) => path.machines).filter((one) => one !== machine);
+    if (known === undefined && (!hasSeveral(machine) || peers.some(hasSeveral))) continue;
+    const services = [...(known?.services ?? []), ...its.flatMap((path) => path.services)];
     byMachine.set(machine, {
       instanceCount: 0,
       silentCount: 0,
@@ -41,10 +48,26 @@ export function findNetworkFaults(
       services: distinct(services),
     });
   }
-  return {
-    machines: [...byMachine.values()],
-    paths: paths.filter((path) => !path.machines.some((one) => byMachine.has(one))),
-  };
+  const { single = [], shared = [] } = Object.groupBy(
+    paths.filter((path) => !path.machines.some((one) => byMachine.has(one))),
+    (path) => (path.machines.some(hasSeveral) ? "shared" : "single"),
+  );
+  return { machines: [...byMachine.values()], paths: [...single, ...asOnePath(shared)] };
+}
+
+/** Delays next to a measured loss are more likely its effect than a second fault. */
+function explains(lossy: FailingPath, { machines, sign }: FailingPath): boolean {
+  const common = machines.filter((one) => lossy.machines.includes(one));
+  return common.length >= (sign === "calls" ? 1 : 2);
+}
+
+/** Paths that share their machines with others have one fault. The first pair names it, so that its alarm stays the same. */
+function asOnePath(paths: readonly FailingPath[]): FailingPath[] {
+  const [first] = paths.toSorted((a, b) => a.machines.join().localeCompare(b.machines.join()));
+  if (first === undefined) return [];
+  const machines = distinct(paths.flatMap((path) => path.machines));
+  const services = distinct(paths.flatMap((path) => path.services));
+  return [{ ...first, services, others: machines.filter((one) => !first.machines.includes(one)) }];
 }
 
 /** Returns the instances whose failure may be that of their machine, and not of something that they call. */

@@ -20,6 +20,8 @@ const MIN_SOUND_CALLS = 15;
 
 export interface FailingPath {
   readonly machines: readonly [string, string];
+  /** The further machines of a fault between two groups of machines, such as two zones. */
+  readonly others?: readonly string[];
   /** The called services. */
   readonly services: readonly string[];
   readonly counts: Counts;

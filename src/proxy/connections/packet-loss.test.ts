@@ -4,6 +4,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { segmentCountsOf } from "../../shared/network/socket-calls.ts";
 import { PacketLossMeter } from "./packet-loss.ts";
 
+const PATH = { from: "10.0.0.1", address: "10.0.0.2" };
+
 function aMeter() {
   let readings = 0;
   const meter = new PacketLossMeter((socket) => {
@@ -12,7 +14,7 @@ function aMeter() {
   });
   const open = (address: string, dataReceived = 1) => {
     const counts = { sent: 0, dataSent: 0, dataReceived, resent: 0, duplicates: 0 };
-    const socket = Object.assign(new EventEmitter(), { counts });
+    const socket = Object.assign(new EventEmitter(), { counts, localAddress: "10.0.0.1" });
     meter.follow(socket as never, address);
     return socket;
   };
@@ -31,13 +33,13 @@ test("an address is reported from its first loss until two minutes after its las
   Object.assign(first.counts, { dataSent: 8, resent: 3, duplicates: 1 });
   second.counts.dataSent = 2;
   sound.counts.dataSent = 50;
-  expect(sample()).toEqual([{ address: "10.0.0.2", sent: 10, lost: 2 }]);
-  expect(sample(0)).toEqual([{ address: "10.0.0.2", sent: 10, lost: 2 }]);
+  expect(sample()).toEqual([{ ...PATH, sent: 10, lost: 2 }]);
+  expect(sample(0)).toEqual([{ ...PATH, sent: 10, lost: 2 }]);
   const later = Array.from({ length: 130 }, () => {
     first.counts.dataSent++;
     return sample();
   });
-  expect(later[0]).toEqual([{ address: "10.0.0.2", sent: 1, lost: 0 }]);
+  expect(later[0]).toEqual([{ ...PATH, sent: 1, lost: 0 }]);
   expect(later.flat()).toHaveLength(120);
 });
 

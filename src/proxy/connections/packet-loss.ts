@@ -13,6 +13,7 @@ const SAMPLE_MS = 500;
 const REPORTED_MS = 120_000;
 
 interface FollowedSocket {
+  readonly from: string;
   readonly address: string;
   /** The counts at the last reading; `undefined` before the first. */
   former?: Pick<PacketCounts, "sent" | "lost">;
@@ -30,7 +31,7 @@ export class PacketLossMeter {
   }
 
   follow(socket: Socket, address: string): void {
-    this.#sockets.set(socket, { address });
+    this.#sockets.set(socket, { from: socket.localAddress ?? "", address });
     socket.on("close", () => this.#sockets.delete(socket));
   }
 
@@ -48,12 +49,12 @@ export class PacketLossMeter {
     for (const [socket, followed] of this.#sockets.entries().take(MAX_READINGS).toArray()) {
       this.#sockets.delete(socket);
       this.#sockets.set(socket, followed);
-      const { address } = followed;
+      const { from, address } = followed;
       const { sent, lost } = this.#newPackets(socket, followed);
       if (lost > 0) this.#lostAtMs.set(address, nowMs);
       if (sent === 0) continue;
       const sum = sums.get(address) ?? { sent: 0, lost: 0 };
-      sums.set(address, { address, sent: sum.sent + sent, lost: sum.lost + lost });
+      sums.set(address, { from, address, sent: sum.sent + sent, lost: sum.lost + lost });
     }
     for (const [address, atMs] of this.#lostAtMs)
       if (nowMs - atMs > REPORTED_MS) this.#lostAtMs.delete(address);
@@ -64,7 +65,7 @@ export class PacketLossMeter {
   #newPackets(socket: Socket, followed: FollowedSocket): Pick<PacketCounts, "sent" | "lost"> {
     const counts = this.#read(socket);
     // Until the server has responded, a resent packet may only mean that its accept queue is full.
-    if (!counts?.dataReceived) return { sent: 0, lost: 0 };
+    if (!counts?.dataReceived || counts.duplicates === undefined) return { sent: 0, lost: 0 };
     // Linux also resends a packet whose acknowledgement is merely late.
     const now = { sent: counts.dataSent, lost: counts.resent - counts.duplicates };
     const { former = now } = followed;

@@ -15,8 +15,8 @@ export interface SegmentCounts {
   readonly dataSent: number;
   readonly dataReceived: number;
   readonly resent: number;
-  /** The resent segments of which the peer has said that it received them twice. */
-  readonly duplicates: number;
+  /** The resent segments of which the peer has said that it received them twice. Old kernels do not tell. */
+  readonly duplicates: number | undefined;
 }
 
 interface TcpHandle {
@@ -64,6 +64,6 @@ export function segmentCountsOf(socket: Socket): SegmentCounts | undefined {
     dataSent: info[INDEX.dataSent] ?? 0,
     dataReceived: info[INDEX.dataReceived] ?? 0,
     resent: info[INDEX.resent] ?? 0,
-    duplicates: info[INDEX.duplicates] ?? 0,
+    duplicates: length[0] === info.byteLength ? info[INDEX.duplicates] : undefined,
   };
 }

@@ -66,6 +66,8 @@ export interface Period {
 
 /** The TCP packets with data that an agent has sent to one address, and those of them that it had to send again. */
 export interface PacketCounts {
+  /** The agent's own address on these connections. A replica may see the agent under another address. */
+  readonly from: string;
   readonly address: string;
   readonly sent: number;
   readonly lost: number;

@@ -172,7 +172,7 @@ export class ModelledMesh {
       `${from.service} ${from.machine} ${to.service}`,
       () => ({ call, requests: new RequestRows(), attempts: new Map(), packets: [] }),
     );
-    packets.push({ address: to.machine, sent: 1 + lost, lost });
+    packets.push({ from: from.machine, address: to.machine, sent: 1 + lost, lost });
     const row = requests.rowOf(operation, to.id, result);
     row.count++;
     if (result === SUCCESS_RESULT) recordLatency(row, ms);

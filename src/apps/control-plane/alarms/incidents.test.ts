@@ -356,14 +356,56 @@ test("measured packet loss is a finding only while it lasts, and background loss
   expect(await mesh.findings()).toEqual([]);
 });
 
-test("packets to an address that has left the mesh are no fault of the network", async () => {
-  const { mesh } = await aMesh();
-  const packets = [{ address: "10.0.0.77", sent: 2, lost: 2 }];
+/** Reports for ten seconds that half of the packets are lost on each path. */
+async function losePackets(mesh: ModelledMesh, ...paths: [from: string, address: string][]) {
+  const packets = paths.map(([from, address]) => ({ from, address, sent: 4, lost: 2 }));
   for (let second = 0; second < 10; second++) {
-    mesh.plane.traffic.reported(aTrafficReport({ service: "rates", packets }), "10.0.0.1:40000");
+    mesh.plane.traffic.reported(aTrafficReport({ service: "rates", packets }), "127.0.0.1:40000");
     await mesh.run(1);
   }
+}
+
+test("packets to a machine that is down are no fault of the network, also after its return", async () => {
+  const { mesh } = await aMesh();
+  await losePackets(mesh, [MACHINES[0], "10.0.0.77"]);
   expect(await mesh.findings()).toEqual([]);
+  await mesh.run(5);
+  mesh.perSecond = 0;
+  mesh.start("rates", "10.0.0.77");
+  await mesh.run(3);
+  expect(await mesh.findings()).toEqual([]);
+});
+
+test.each([
+  ["one machine", ["10.0.0.8"], "machine 10.0.0.8", "each of the machines 10.0.0.3, 10.0.0.4"],
+  [
+    "two groups of machines",
+    ["10.0.0.8", "10.0.0.9"],
+    "network between 10.0.0.3 and 10.0.0.8",
+    "Paths to 10.0.0.4, 10.0.0.9 are affected too.",
+  ],
+])("loss on all paths of %s is one finding", async (_, senders, subject, text) => {
+  const { mesh } = await aMesh();
+  const paths = senders.flatMap((from) =>
+    MACHINES.slice(2).map((to): [string, string] => [from, to]),
+  );
+  await losePackets(mesh, ...paths);
+  expect(await mesh.findings()).toMatchObject([{ subject, what: expect.stringContaining(text) }]);
+});
+
+test("packet loss between two machines does not hide a blocked path between two others", async () => {
+  const { mesh } = await aMesh();
+  mesh.fault = (call) =>
+    crosses(call, MACHINES.slice(0, 2))
+      ? { outcome: "no_response", cause: "no connection" }
+      : undefined;
+  await mesh.run(20);
+  await losePackets(mesh, ["10.0.0.9", MACHINES[3]]);
+  const paths = (await mesh.findings()).filter(({ id }) => id === "network-path-failing");
+  expect(paths.map(({ subject }) => subject)).toEqual([
+    "network between 10.0.0.1 and 10.0.0.2",
+    "network between 10.0.0.4 and 10.0.0.9",
+  ]);
 });
 
 /** Draws six services that call each other, in cycles too. The last service has a caller. */

@@ -260,7 +260,14 @@ export class EvidenceReader {
           instance,
           leaseRemainingMs: replica.leaseRemainingMs(record),
         });
-        residents.push({ service: cliServiceName(service), id, machine, isSilent });
+        residents.push({
+          service: cliServiceName(service),
+          id,
+          machine,
+          isSilent,
+          isUnhealthy: instance.health === "unhealthy",
+          ageMs: this.#ageOf(record),
+        });
       }
     }
     return { residents, machineCount: all.size };

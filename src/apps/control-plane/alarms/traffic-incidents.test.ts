@@ -234,9 +234,9 @@ test("each replica finds a failing path although the other replica has half of t
   for (const { diagnose } of [one, two])
     expect((await diagnose()).findings[0]?.subject).toBe("network between 10.0.0.1 and 10.0.0.2");
 
-  const packets = [{ address: "10.0.0.1", sent: 10, lost: 3 }];
+  const packets = [{ from: "10.0.0.2", address: "10.0.0.1", sent: 10, lost: 3 }];
   for (let second = 0; second < 15; second++) {
-    one.plane.traffic.reported(aTrafficReport({ packets }), "10.0.0.2:40000");
+    one.plane.traffic.reported(aTrafficReport({ packets }), "127.0.0.1:40000");
     await pair.pass(1_000);
   }
   expect((await two.diagnose()).findings[0]?.what).toContain("10.0.0.2 are lost (30 %");

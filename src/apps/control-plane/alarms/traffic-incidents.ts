@@ -75,8 +75,7 @@ export class TrafficIncidentMonitor {
     const { paths, losses } = this.health;
     const recordPath = (traffic: OutboundTraffic, peer: string): void => {
       if (paths.isWatching) paths.record(traffic, machineOfPeer(peer), this.#clock.nowMs());
-      for (const packets of traffic.packets)
-        losses.record(machineOfPeer(peer), packets, this.#clock.nowMs());
+      for (const packets of traffic.packets) losses.record(packets, this.#clock.nowMs());
     };
     agentObservers.add(recordPath);
     const record = this.health.record.bind(this.health);

@@ -131,6 +131,8 @@ export interface PacketCounts {
   sent: number;
   /** The number of packets that were sent again and did not arrive twice. */
   lost: number;
+  /** The agent's own address on these connections. */
+  from: string;
 }
 
 /** A period in the past. It is relative to the time of sending, so that clocks need not agree. */
@@ -592,7 +594,7 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
 };
 
 function createBasePacketCounts(): PacketCounts {
-  return { address: "", sent: 0, lost: 0 };
+  return { address: "", sent: 0, lost: 0, from: "" };
 }
 
 export const PacketCounts: MessageFns<PacketCounts> = {
@@ -605,6 +607,9 @@ export const PacketCounts: MessageFns<PacketCounts> = {
     }
     if (message.lost !== 0) {
       writer.uint32(24).uint32(message.lost);
+    }
+    if (message.from !== "") {
+      writer.uint32(34).string(message.from);
     }
     return writer;
   },
@@ -644,6 +649,14 @@ export const PacketCounts: MessageFns<PacketCounts> = {
             }
 
             message.lost = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.from = reader.string();
             continue;
           }
         }

@@ -21,7 +21,7 @@ interface LossRow extends Pick<LossEvidence, "from" | "to"> {
 export class PacketLosses {
   readonly #rows = new Map<string, LossRow>();
 
-  record(from: string, { address: to, sent, lost }: PacketCounts, nowMs: number): void {
+  record({ from, address: to, sent, lost }: PacketCounts, nowMs: number): void {
     const newRow = (): LossRow => ({ from, to, counter: new StreakCounter(), usedAtMs: nowMs });
     const row = admitRow(this.#rows, `${from} ${to}`, lost > 0, LIMITS, newRow);
     if (row === undefined) return;
