@@ -108,7 +108,8 @@ export const FULL_SCALE: RunScale = {
   replicaDies: true,
   sessions: 10_000,
   grpc: { instances: 5, equalCalls: 10_000, withGo: true },
-  xds: { clients: ["python", "node", "go", "java", "envoy"], instances: 10 },
+  // The JVM starts first. Beside the load of other clients, it spends its first deadlines on loading classes.
+  xds: { clients: ["java", "python", "node", "go", "envoy"], instances: 10 },
   leave: { withInstalled: true, deploys: 5 },
   replicas: FULL_REPLICA_SCALE,
   natsOutage: FULL_OUTAGE_SCALE,
