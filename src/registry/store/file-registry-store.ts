@@ -9,10 +9,11 @@ import {
 } from "../../shared/files/checksummed.ts";
 import { lockFolder } from "../../shared/files/folder-lock.ts";
 import { assertSupportedStateDir, SNAPSHOT_FILE } from "../../shared/files/formats.ts";
+import { isJournalLong, Journal } from "../../shared/files/journal.ts";
 import { makeFolder } from "../../shared/files/make-folder.ts";
 import { storageFailedError } from "../../shared/files/storage-error.ts";
 import { SerialQueue } from "../../shared/timing/serial-queue.ts";
-import { Journal } from "./journal.ts";
+import { entryToStored, JournalFiles } from "./journal-files.ts";
 import { PeerCopiesFile } from "./peer-copies-file.ts";
 import { type DecodedSnapshot, decodeSnapshot, encodeSnapshot } from "./registry-records.ts";
 import type {
@@ -22,9 +23,6 @@ import type {
   SnapshotHeader,
   SnapshotRecord,
 } from "./registry-store.ts";
-
-/** A journal of this size takes 20 ms to read, so a small registry need not be compacted sooner. */
-const SHORT_JOURNAL_BYTES = 2 ** 20;
 
 /**
  * Keeps a replica's state in its own directory: `snapshot`, `journal-N.log`, `peer-copies` and `lock`. Creates the
@@ -52,6 +50,7 @@ export function openRegistryStore(stateDir: string): RegistryStore {
 class FileRegistryStore implements RegistryStore {
   readonly peerCopies: PeerCopiesFile;
   readonly #path: string;
+  readonly #segments: JournalFiles;
   readonly #journal: Journal;
   readonly #unlock: () => void;
   readonly #snapshots = new SerialQueue();
@@ -61,18 +60,19 @@ class FileRegistryStore implements RegistryStore {
 
   constructor(stateDir: string, unlock: () => void) {
     this.#path = join(stateDir, "snapshot");
-    this.#journal = new Journal(stateDir);
+    this.#segments = new JournalFiles(stateDir);
+    this.#journal = new Journal(this.#segments);
     this.#unlock = unlock;
     this.peerCopies = new PeerCopiesFile(join(stateDir, "peer-copies"));
   }
 
   get isJournalLong(): boolean {
-    return this.#journal.bytes > Math.max(SHORT_JOURNAL_BYTES, this.#snapshotBytes);
+    return isJournalLong(this.#journal.bytes, this.#snapshotBytes);
   }
 
   load(): LoadedState {
     const snapshot = this.#loadSnapshot();
-    const { entries, problems } = this.#journal.read();
+    const { entries, problems } = this.#segments.read();
     const copies = this.peerCopies.read();
     if (typeof copies === "string") problems.push(this.#setAside(copies, this.peerCopies.path));
     return {
@@ -100,11 +100,16 @@ class FileRegistryStore implements RegistryStore {
   }
 
   appendJournal(entry: JournalEntry): Promise<void> {
-    return this.#journal.append(entry);
+    return this.#journal.append(entryToStored(entry));
   }
 
   async beginSnapshot(): Promise<void> {
-    this.#replaced = await this.#journal.startSegment();
+    this.#replaced = await this.#startSegment();
+  }
+
+  /** @returns the number of the segment that has ended. */
+  #startSegment(): Promise<number> {
+    return this.#journal.startSegment(() => this.#segments.number);
   }
 
   writeSnapshot(records: Iterable<SnapshotRecord>, header: SnapshotHeader): Promise<void> {
@@ -113,10 +118,10 @@ class FileRegistryStore implements RegistryStore {
 
   /** Writes a snapshot, and deletes the old journal segments. `records` is read lazily, so it includes their changes. */
   async #write(records: Iterable<SnapshotRecord>, header: SnapshotHeader): Promise<void> {
-    const last = this.#replaced ?? (await this.#journal.startSegment());
+    const last = this.#replaced ?? (await this.#startSegment());
     this.#replaced = undefined;
     await writeChecksummed(this.#path, SNAPSHOT_FILE, encodeSnapshot(records, header));
-    this.#journal.dropThrough(last);
+    this.#segments.dropThrough(last);
     const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
     this.#snapshotBytes = sizeOf(this.#path) + sizeOf(this.peerCopies.path);
   }

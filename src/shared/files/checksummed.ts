@@ -1,18 +1,36 @@
 import { createHash } from "node:crypto";
-import { existsSync, linkSync, readFileSync, renameSync, rmSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  linkSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+} from "node:fs";
 import type { FileHandle } from "node:fs/promises";
 import { setImmediate } from "node:timers/promises";
 import { replaceFile } from "./atomic-file.ts";
 import { type FileFormat, readFileFormatVersion } from "./formats.ts";
+import { decodeJournalLines } from "./journal-lines.ts";
 import { errorCode, storageFailedError } from "./storage-error.ts";
 
 /**
  * A file with a checksum. It begins with a line of text, so that `head -1` identifies it; the body follows:
  *
  *     weir-snapshot 1 <SHA-256 of the body, 64 hex digits> <bytes of the body, 16 digits>\n
+ *
+ * If a journal follows the body (`JournaledFile`), the line ends with two more fields, the journal's mark:
+ *
+ *     <random id of this snapshot, 16 hex digits> <confirmed bytes of the journal, 16 digits>
  */
 export type ChecksummedContent =
-  | { readonly kind: "ok"; readonly version: number; readonly body: Buffer }
+  | {
+      readonly kind: "ok";
+      readonly version: number;
+      readonly body: Buffer;
+      readonly journal?: { readonly mark: string; readonly entries: readonly unknown[] };
+    }
   | { readonly kind: "missing" }
   | { readonly kind: "corrupt"; readonly reason: string };
 
@@ -25,26 +43,40 @@ const MAX_SET_ASIDE = 5;
  * @param temporary as for `replaceFile`.
  * @throws MeshError STORAGE_FAILED, with the old file kept.
  */
-export function writeChecksummed(
+export async function writeChecksummed(
   path: string,
   format: FileFormat,
   chunks: Iterable<Uint8Array>,
   temporary?: string,
 ): Promise<void> {
+  await writeMarked(path, format, chunks, { temporary, mark: undefined });
+}
+
+/** Like `writeChecksummed`, with a journal's mark in the first line. @returns the size of the file */
+export async function writeMarked(
+  path: string,
+  format: FileFormat,
+  chunks: Iterable<Uint8Array>,
+  {
+    temporary,
+    mark,
+  }: { readonly temporary: string | undefined; readonly mark: string | undefined },
+): Promise<number> {
+  // The final header has the same length as this placeholder, and overwrites it.
+  const placeholder = headLine(format, "0".repeat(64), 0, mark);
+  let bodyBytes = 0;
   const write = async (file: FileHandle): Promise<void> => {
     const hash = createHash("sha256");
-    // Write a placeholder header. The final header has the same length and overwrites it.
-    const placeholder = headLine(format, "0".repeat(64), 0);
     await file.writeFile(placeholder);
-    let bodyBytes = 0;
     for (const chunk of chunks) {
       hash.update(chunk);
       bodyBytes += chunk.length;
       await file.writeFile(chunk);
     }
-    await file.write(headLine(format, hash.digest("hex"), bodyBytes), 0);
+    await file.write(headLine(format, hash.digest("hex"), bodyBytes, mark), 0);
   };
-  return replaceFile(path, write, temporary);
+  await replaceFile(path, write, temporary);
+  return placeholder.length + bodyBytes;
 }
 
 /** The bytes that `writeChecksummed` writes. The event loop runs between two chunks. */
@@ -64,15 +96,28 @@ export async function checksummedBytes(
   return Buffer.concat([Buffer.from(headLine(format, hash.digest("hex"), bodyBytes)), ...body]);
 }
 
-function headLine({ magic, version }: FileFormat, sha256: string, bodyBytes: number): string {
-  return `${magic} ${version} ${sha256} ${String(bodyBytes).padStart(16, "0")}\n`;
+function headLine(
+  { magic, version }: FileFormat,
+  sha256: string,
+  bodyBytes: number,
+  mark?: string,
+): string {
+  return `${magic} ${version} ${sha256} ${fixedWidth(bodyBytes)}${mark ? ` ${mark}` : ""}\n`;
+}
+
+export function journalMarkOf(id: string, confirmedBytes: number): string {
+  return `${id} ${fixedWidth(confirmedBytes)}`;
+}
+
+function fixedWidth(bytes: number): string {
+  return String(bytes).padStart(16, "0");
 }
 
 /** Verifies a file of any version up to `format.version`. @throws LaterFormatError, or MeshError STORAGE_FAILED */
 export function readChecksummed(path: string, format: FileFormat): ChecksummedContent {
   let bytes: Buffer;
   try {
-    bytes = readFileSync(path);
+    bytes = readToEnd(path);
   } catch (error) {
     if (errorCode(error) === "ENOENT") return { kind: "missing" };
     throw storageFailedError("read", path, error);
@@ -80,14 +125,32 @@ export function readChecksummed(path: string, format: FileFormat): ChecksummedCo
   const lineEnd = bytes.indexOf(0x0a);
   const version = readFileFormatVersion(path, format, bytes);
   if (version === undefined) return corrupt(`it is not a ${format.magic} file`);
-  const [, , sha256, length] = bytes.toString("latin1", 0, lineEnd).split(" ");
-  const body = bytes.subarray(lineEnd + 1);
-  if (Number.isNaN(Number(length))) return corrupt("its first line is damaged");
-  if (body.length !== Number(length)) {
-    return corrupt(`it has ${body.length} bytes instead of ${Number(length)}`);
+  const [, , sha256, length, id, confirmed = "0"] = bytes.toString("latin1", 0, lineEnd).split(" ");
+  const bodyBytes = Number(length);
+  const size = bodyBytes + Number(confirmed);
+  if (Number.isNaN(size)) return corrupt("its first line is damaged");
+  // Bytes after the confirmed part of a journal belong to a write that was interrupted, or is still in progress.
+  const content = bytes.subarray(lineEnd + 1, id === undefined ? undefined : lineEnd + 1 + size);
+  if (content.length !== size) return corrupt(`it has ${content.length} bytes instead of ${size}`);
+  const body = content.subarray(0, bodyBytes);
+  if (createHash("sha256").update(body).digest("hex") !== sha256)
+    return corrupt("its checksum is wrong");
+  if (id === undefined) return { kind: "ok", version, body };
+  const { entries, damagedCount, isTorn } = decodeJournalLines(content.toString("utf8", bodyBytes));
+  if (damagedCount > 0 || isTorn) return corrupt("an entry of its journal is damaged");
+  return { kind: "ok", version, body, journal: { mark: `${id} ${confirmed}`, entries } };
+}
+
+/** `readFileSync` stops at the size that it saw first, but the first line may confirm entries that were appended since. */
+function readToEnd(path: string): Buffer {
+  const file = openSync(path, "r");
+  try {
+    const bytes = readFileSync(file);
+    const appended = readFileSync(file);
+    return appended.length === 0 ? bytes : Buffer.concat([bytes, appended]);
+  } finally {
+    closeSync(file);
   }
-  const actual = createHash("sha256").update(body).digest("hex");
-  return actual === sha256 ? { kind: "ok", version, body } : corrupt("its checksum is wrong");
 }
 
 function corrupt(reason: string): ChecksummedContent {

@@ -21,9 +21,9 @@ export const JOURNAL_FILE: FileFormat = { magic: "weir-journal", version: 1 };
 /**
  * Resources and their latest revisions, as JSON. Version 1 has only `balancing` policies. Versions 2 to 8 share one
  * layout, and each marks an access restriction that earlier releases would ignore: version 8 a MeshAccess, or `grpc` in
- * an Access.
+ * an Access. Version 9 adds a journal of later changes, and is replaced by version 7 or 8 at a clean stop.
  */
-export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 8 };
+export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 9 };
 export const ALARMS_FILE: FileFormat = { magic: "weir-alarms", version: 1 };
 export const CONSUL_FILE: FileFormat = { magic: "weir-consul", version: 1 };
 /** The CA's state as JSON, signed by the root. The root's key is stored only in encrypted form. */

@@ -2,11 +2,6 @@ import { z } from "zod";
 import type { MeshError } from "../../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { MISSING_RESOURCE_ETAG, resourceKey } from "../../../shared/core/resource.ts";
-import {
-  changeCountOf,
-  isSecurityResource,
-  totalSecurityChanges,
-} from "../resources/core/guards.ts";
 import type { Revision } from "../resources/core/revision.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 import type { ResourceStore, SharedStore } from "../resources/resource-store.ts";
@@ -38,25 +33,13 @@ async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Rev
 }
 
 function sharedGuards(store: ResourceStore, shared: SharedStore): SharedAccessRules {
-  let seen: { readonly at: string; readonly count: number; readonly uncounted: Revision[] };
-  /** Counts access-control changes. Cached, because it runs every second and there may be thousands of resources. */
-  const poll = (): typeof seen => {
-    const { history } = store;
-    const at = `${shared.identity} ${history.lastRevision}`;
-    if (seen?.at === at) return seen;
-    const uncounted = history
-      .latest()
-      .filter((one) => isSecurityResource(one.key) && changeCountOf(one) === 0);
-    seen = { at, count: totalSecurityChanges(history), uncounted };
-    return seen;
-  };
   return {
     wasRead: () => shared.wasRead,
     hasCopy: () => store.history.lastRevision > 0 || store.state.isWritable,
-    count: () => ({ store: shared.identity, count: poll().count }),
+    count: () => ({ store: shared.identity, count: store.history.securityChanges }),
     async recount() {
       if (!store.state.isWritable) return;
-      await Promise.all(poll().uncounted.map((one) => rewrite(store, one)));
+      await Promise.all(store.history.uncounted().map((one) => rewrite(store, one)));
     },
   };
 }

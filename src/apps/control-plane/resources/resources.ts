@@ -301,7 +301,7 @@ export class Resources {
       (one) => isOfKind(one) && one.spec !== undefined && history.get(one.key) === undefined,
     );
     if (added.length === 0) return;
-    const count = added.length + history.list().filter(isOfKind).length;
+    const count = added.length + history.countOf(name);
     if (count > maxCount)
       throw limitReached(`${count} ${name} resources are more than the limit of ${maxCount}`);
   }

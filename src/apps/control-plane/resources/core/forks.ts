@@ -1,4 +1,4 @@
-import { changeCountOf, revertsSecurityChange, totalSecurityChanges } from "./guards.ts";
+import { changeCountOf, revertsSecurityChange } from "./guards.ts";
 import type { ResourceHistory } from "./resource-history.ts";
 import { describeResourceKey, type NewRevision, type Revision } from "./revision.ts";
 
@@ -46,7 +46,7 @@ export function whySecurityChangeLost(
 ): string {
   const undone = known.latest.find((own) => revertsSecurityChange(own, history.newest(own.key)));
   if (undone !== undefined) return `lacks the last change of ${describeResourceKey(undone.key)}`;
-  const missing = known.lastRevision === 0 ? leastCount - totalSecurityChanges(history) : 0;
+  const missing = known.lastRevision === 0 ? leastCount - history.securityChanges : 0;
   return missing > 0 ? `lacks changes of an Access, a BackendTls or Rights (${missing})` : "";
 }
 

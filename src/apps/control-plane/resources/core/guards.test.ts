@@ -1,12 +1,7 @@
 import { expect, test } from "vitest";
 import { keyOfName } from "../../../../shared/core/resource.ts";
 import { planRepairWrites } from "./forks.ts";
-import {
-  isAuthenticRevision,
-  revertsSecurityChange,
-  totalSecurityChanges,
-  withNextChangeCount,
-} from "./guards.ts";
+import { isAuthenticRevision, revertsSecurityChange, withNextChangeCount } from "./guards.ts";
 import { ResourceHistory } from "./resource-history.ts";
 import { assignRevision } from "./revision.ts";
 
@@ -52,7 +47,7 @@ test("only changes to security resources are counted, and an uncounted deletion 
     withNextChangeCount("c", key, history),
     withNextChangeCount("c", route, history),
   ]).toEqual(["c#3", "c"]);
-  expect(totalSecurityChanges(history)).toBe(2);
+  expect(history.securityChanges).toBe(2);
   expect(history.findByChangeId({ key, changeId: "b" })?.revision).toBe(4);
 });
 

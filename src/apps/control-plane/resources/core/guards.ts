@@ -50,14 +50,6 @@ export function withNextChangeCount(
     : changeId;
 }
 
-/** Sums the change counts of all security resources, even deleted ones. A lower sum reveals a missing change. */
-export function totalSecurityChanges(
-  history: RetainedRevisions & { latest(): Revision[] },
-): number {
-  const guards = history.latest().filter(({ key }) => isSecurityResource(key));
-  return guards.reduce((sum, { key }) => sum + maxChangeCount(history.kept(key)), 0);
-}
-
 export interface IncomingRevision {
   readonly revision: Revision;
   /**

@@ -85,3 +85,23 @@ test("the history's size limit removes old revisions, but never a resource's cur
     resourceHistory.record(decided(orders, revision, { spec }));
   expect([revisionsOf(carts), revisionsOf(orders)]).toEqual([[3], [8, 7, 6, 5, 4]]);
 });
+
+test("the digest and the counts depend only on the current state, not on the changes that led to it", () => {
+  const access = resourceKey("Access", serviceKey("default", "orders"));
+  const current = [
+    decided(access, 4, { spec: "{}", changeId: "c#2" }),
+    decided(orders, 5, { spec: random }),
+  ];
+  resourceHistory.record(decided(orders, 1, { spec: random }));
+  resourceHistory.record(decided(carts, 2, { spec: random }));
+  resourceHistory.record(decided(access, 3, { spec: "{}" }));
+  expect(resourceHistory.uncounted()).toMatchObject([{ revision: 3 }]);
+  const formerDigest = resourceHistory.digest();
+  for (const revision of [...current, decided(carts, 6)]) resourceHistory.record(revision);
+  expect(resourceHistory.digest()).not.toBe(formerDigest);
+  expect(resourceHistory.digest()).toBe(new ResourceHistory(current).digest());
+  expect(["Policy", "Access", "Route"].map((kind) => resourceHistory.countOf(kind))).toEqual([
+    1, 1, 0,
+  ]);
+  expect([resourceHistory.securityChanges, resourceHistory.uncounted()]).toEqual([2, []]);
+});

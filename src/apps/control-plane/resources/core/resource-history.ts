@@ -1,7 +1,11 @@
 import { hash64 } from "../../../../shared/core/hash.ts";
-import { MAX_TOTAL_SPEC_BYTES, type ResourceKey } from "../../../../shared/core/resource.ts";
+import {
+  MAX_TOTAL_SPEC_BYTES,
+  type ResourceKey,
+  splitResourceKey,
+} from "../../../../shared/core/resource.ts";
 import { utf8Length } from "../../../../shared/core/text.ts";
-import { withoutChangeCount } from "./guards.ts";
+import { changeCountOf, isSecurityResource, maxChangeCount, withoutChangeCount } from "./guards.ts";
 import { LeaderTermFence } from "./leader-term-fence.ts";
 import { MAX_REVISIONS, type Revision } from "./revision.ts";
 
@@ -21,6 +25,10 @@ export class ResourceHistory {
   readonly #replaced = new Set<Revision>();
   #replacedBytes = 0;
   #lastRevision = 0;
+  #digest = 0n;
+  readonly #kindCounts = new Map<string, number>();
+  #securityChanges = 0;
+  readonly #uncounted = new Map<ResourceKey, Revision>();
   readonly #terms = new LeaderTermFence();
 
   constructor(revisions: Iterable<Revision> = []) {
@@ -34,6 +42,21 @@ export class ResourceHistory {
   /** The highest leader term seen; 0 if there was none. */
   get highestTerm(): number {
     return this.#terms.highest;
+  }
+
+  /** The sum of the change counts of all security resources, even deleted ones. A lower sum reveals a missing change. */
+  get securityChanges(): number {
+    return this.#securityChanges;
+  }
+
+  /** The newest revisions of security resources that have no change count. */
+  uncounted(): Revision[] {
+    return [...this.#uncounted.values()];
+  }
+
+  /** The number of existing resources of a kind. */
+  countOf(kind: string): number {
+    return this.#kindCounts.get(kind) ?? 0;
   }
 
   /** `undefined` if the resource does not exist or was deleted. */
@@ -80,11 +103,7 @@ export class ResourceHistory {
 
   /** Returns a hash of the current revisions, which is equal on replicas that have the same resources. */
   digest(): string {
-    let sum = 0n;
-    for (const { key, changeId, changedAtMs } of this.list()) {
-      sum += hash64(`${key} ${changeId} ${changedAtMs}`);
-    }
-    return BigInt.asUintN(64, sum).toString(16);
+    return BigInt.asUintN(64, this.#digest).toString(16);
   }
 
   /** @returns whether the resource's current revision may have changed. */
@@ -116,6 +135,7 @@ export class ResourceHistory {
       this.#count(former[0], -1);
       this.#count(history[0], 1);
     }
+    if (isSecurityResource(key)) this.#countSecurityChanges(key, former, history);
     for (const one of former.slice(1)) {
       if (!history.includes(one) && this.#replaced.delete(one)) this.#replacedBytes -= sizeOf(one);
     }
@@ -131,6 +151,21 @@ export class ResourceHistory {
     if (revision?.spec === undefined) return;
     this.usage.count += sign;
     this.usage.bytes += sign * utf8Length(revision.spec);
+    const { key, changeId, changedAtMs } = revision;
+    this.#digest += BigInt(sign) * hash64(`${key} ${changeId} ${changedAtMs}`);
+    const { kind } = splitResourceKey(key);
+    this.#kindCounts.set(kind, this.countOf(kind) + sign);
+  }
+
+  #countSecurityChanges(
+    key: ResourceKey,
+    former: readonly Revision[],
+    history: readonly Revision[],
+  ): void {
+    this.#securityChanges += maxChangeCount(history) - maxChangeCount(former);
+    const [newest] = history;
+    if (newest !== undefined && changeCountOf(newest) === 0) this.#uncounted.set(key, newest);
+    else this.#uncounted.delete(key);
   }
 
   /** Turns a former leader's request to clear the history into an ordinary deletion. */

@@ -12,7 +12,8 @@ import { serviceKey } from "../../../../shared/core/names.ts";
 import { resourceKey } from "../../../../shared/core/resource.ts";
 import { storageFailedError } from "../../../../shared/files/storage-error.ts";
 import type { ResourceStore } from "../resource-store.ts";
-import { openFileStore, readResourceFile, shedHistoryIfFull } from "./file-store.ts";
+import { openFileStore, readResourceFile } from "./file-store.ts";
+import { shedHistoryIfFull } from "./resource-file.ts";
 
 const key = serviceKey("default", "orders");
 

@@ -2,7 +2,7 @@ import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { ResourceKey } from "../../../../shared/core/resource.ts";
 import type { PolicyStoreState } from "../../../../shared/nats/policy-store.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
-import { findClearableDeletions } from "../core/clearable.ts";
+import { findClearableDeletions, MAX_CLEARED_AT_ONCE } from "../core/clearable.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import {
   assignRevision,
@@ -10,17 +10,25 @@ import {
   matchesExpectedEtag,
   type Revision,
 } from "../core/revision.ts";
-import type { ResourceChange, ResourceStore, SavedResources } from "../resource-store.ts";
+import type {
+  ResourceChange,
+  ResourceStore,
+  ResourceWriter,
+  SavedResources,
+} from "../resource-store.ts";
 
 /** The limit on queued writes, enough for several full requests. A longer queue means that the disk is stalled. */
 const MAX_WAITING = 4_000;
+
+/** The search for old deletions reads every resource. Hourly is often enough, because history is kept for a month. */
+const CLEAR_INTERVAL_MS = 60 * 60 * 1_000;
 
 export interface LocalStoreOptions {
   readonly clock: Clock;
   readonly saved: SavedResources;
   readonly state: PolicyStoreState;
-  /** Stores all revisions durably. New revisions take effect only afterwards. */
-  persist(content: () => SavedResources): Promise<void>;
+  /** New revisions take effect only after they are saved. */
+  readonly writer: ResourceWriter;
 }
 
 interface Write extends PromiseWithResolvers<Revision> {
@@ -33,19 +41,21 @@ export class LocalStore implements ResourceStore {
   readonly history: ResourceHistory;
   readonly identity: number;
   readonly #clock: Clock;
-  readonly #persist: LocalStoreOptions["persist"];
+  readonly #writer: ResourceWriter;
   readonly #listeners = new Set<(key: ResourceKey) => void>();
   #waiting: Write[] = [];
   /** The running write loop. Never rejects. */
   #writing: Promise<void> | undefined;
   #isClosed = false;
+  #clearedAtMs = Number.NEGATIVE_INFINITY;
+  #closing: Promise<void> | undefined;
 
-  constructor({ clock, saved, state, persist }: LocalStoreOptions) {
+  constructor({ clock, saved, state, writer }: LocalStoreOptions) {
     this.state = state;
     this.history = new ResourceHistory(saved.revisions);
     this.identity = saved.identity;
     this.#clock = clock;
-    this.#persist = persist;
+    this.#writer = writer;
   }
 
   content(): SavedResources {
@@ -75,6 +85,8 @@ export class LocalStore implements ResourceStore {
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#writing;
+    this.#closing ??= this.#writer.close?.(() => this.content());
+    await this.#closing;
   }
 
   /** Dequeues at most one write per resource, because a later write's etag check depends on the earlier result. */
@@ -99,13 +111,13 @@ export class LocalStore implements ResourceStore {
     const revisions = [...batch.values()].map(({ change: { expected: _, ...change } }, i) =>
       assignRevision({ ...change, changedAtMs }, history.lastRevision + 1 + i, this.identity),
     );
-    for (const { key } of findClearableDeletions(history.latest(), changedAtMs))
-      history.forget(key);
+    const forgotten = this.#clearOldDeletions(changedAtMs);
+    const content = (): SavedResources => ({
+      identity: this.identity,
+      revisions: [...history.revisions(), ...revisions],
+    });
     try {
-      await this.#persist(() => ({
-        identity: this.identity,
-        revisions: [...history.revisions(), ...revisions],
-      }));
+      await this.#writer.save(content, { forgotten, added: revisions });
     } catch (error) {
       for (const { reject } of batch.values()) reject(error);
       return;
@@ -116,6 +128,14 @@ export class LocalStore implements ResourceStore {
       batch.get(revision.key)?.resolve(revision);
     }
   }
+
+  #clearOldDeletions(wallMs: number): ResourceKey[] {
+    if (Math.abs(wallMs - this.#clearedAtMs) < CLEAR_INTERVAL_MS) return [];
+    const keys = findClearableDeletions(this.history.latest(), wallMs).map(({ key }) => key);
+    if (keys.length < MAX_CLEARED_AT_ONCE) this.#clearedAtMs = wallMs;
+    for (const key of keys) this.history.forget(key);
+    return keys;
+  }
 }
 
 /** The empty store of a server that could not create its state directory. */
@@ -124,7 +144,7 @@ export function unwritableStore(clock: Clock, refusal: MeshError): ResourceStore
     clock,
     saved: { identity: clock.wallMs(), revisions: [] },
     state: { kind: "memory", where: "", isWritable: false, problem: refusal.message, note: "" },
-    persist: () => Promise.reject(refusal),
+    writer: { save: () => Promise.reject(refusal) },
   });
 }
 
@@ -136,6 +156,6 @@ export function memoryStore(clock: Clock): ResourceStore {
     clock,
     saved: { identity: clock.wallMs(), revisions: [] },
     state: { kind: "memory", where: "", isWritable: true, problem: "", note },
-    persist: async () => undefined,
+    writer: { save: async () => undefined },
   });
 }

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
@@ -43,5 +44,39 @@ test("a write stays in effect if it is confirmed while the replica reads a repai
   await follower.check(bucket as unknown as NatsBucket);
   expect(follower.history.latest()).toMatchObject([{ key: "Route/default/orders", spec: "new" }]);
   follower.stop();
-  await follower.lastGood.stop();
+  await follower.close();
+});
+
+test("the last good copy gets each new revision once, and everything after the stream was read again", async () => {
+  const saves: (number[] | string)[] = [];
+  const follower = new NatsFollower({
+    bucket: "policies",
+    lastGood: {
+      load: () => undefined,
+      save: async (_, changes) =>
+        void saves.push(changes?.added.map((one) => one.revision) ?? "all"),
+      close: async () => void saves.push("closed"),
+    },
+    clock: new FakeClock(),
+    log: quietLog,
+  });
+  const learn = (...numbers: number[]): Promise<void> => {
+    for (const number of numbers)
+      follower.learn(assignRevision(route("orders", `spec ${number}`), number, FORMER));
+    return nextTurn();
+  };
+  await learn(1);
+  await learn(1, 3, 3);
+  await learn(2, 4);
+  const bucket = {
+    usage: { count: 1 },
+    state: async () => ({ identity: REPAIRED, isRepaired: true, lastRevision: 1, messageCount: 1 }),
+    async follow(take: (entry: object) => void) {
+      take({ revision: 1, content: assignRevision(route("carts", "new"), 1, REPAIRED) });
+      return () => undefined;
+    },
+  };
+  await follower.check(bucket as unknown as NatsBucket);
+  await follower.close();
+  expect(saves).toEqual(["all", [3], [2, 4], "all", "closed"]);
 });

@@ -21,6 +21,9 @@ const STALL_MS = 10_000;
 /** The maximum number of reads of a stream that seems incomplete and changes while it is read. */
 const MAX_READS = 3;
 
+/** The most revisions that wait for a stalled disk. Beyond that, the next save writes the whole content. */
+const MAX_UNSAVED = 10_000;
+
 export interface FollowerOptions {
   readonly bucket: string;
   readonly lastGood: LastGoodCopy;
@@ -51,7 +54,8 @@ export class NatsFollower {
   readonly untrustedListeners = new Set<(read: ResourceHistory) => void>();
   /** The last attempt to read the whole stream failed, so no changes arrive. */
   isInterrupted = false;
-  readonly lastGood: RetriedSave;
+  readonly #saver: RetriedSave;
+  #closing: Promise<void> | undefined;
   readonly #options: FollowerOptions;
   /** The stream's latest revision when the watch started. */
   #startRevision = 0;
@@ -61,15 +65,17 @@ export class NatsFollower {
   #reading: Promise<void> | undefined;
   /** Counts connections, so that a late response on a previous connection does not start a watch. */
   #connection = 0;
+  /** The revisions that the last good copy lacks; `undefined` if it may differ in other ways too. */
+  #unsaved: Revision[] | undefined;
 
   constructor(options: FollowerOptions) {
     this.#options = options;
     const saved = options.lastGood.load();
     this.history = new ResourceHistory(saved?.revisions);
     this.identity = saved?.identity ?? 0;
-    this.lastGood = new RetriedSave(
+    this.#saver = new RetriedSave(
       options.clock,
-      () => options.lastGood.save(() => this.content()),
+      () => this.#writeLastGood(),
       (err) => options.log.error({ err }, "cannot write the last good copy of policies"),
     );
   }
@@ -116,7 +122,11 @@ export class NatsFollower {
   }
 
   learn(revision: Revision): void {
-    if (!this.history.record(revision)) return;
+    const former = this.history.kept(revision.key);
+    const isCurrent = this.history.record(revision);
+    this.#unsaved?.push(...this.history.kept(revision.key).filter((one) => !former.includes(one)));
+    if ((this.#unsaved?.length ?? 0) > MAX_UNSAVED) this.#unsaved = undefined;
+    if (!isCurrent) return;
     this.#notify(revision.key);
     this.#save();
   }
@@ -139,6 +149,13 @@ export class NatsFollower {
     this.#connection++;
     this.#reading = undefined;
     this.isSuspect = true;
+  }
+
+  /** Completes the last good copy. */
+  async close(): Promise<void> {
+    await this.#saver.stop();
+    this.#closing ??= this.#options.lastGood.close?.(() => this.content());
+    await this.#closing;
   }
 
   async #readAll(bucket: NatsBucket, attempt = 1): Promise<void> {
@@ -178,6 +195,7 @@ export class NatsFollower {
       found.identity === identity || isOfStore(own, found.identity);
     for (const own of history.revisions().filter(isKept)) read.record(own);
     this.history = read;
+    this.#unsaved = undefined;
     this.identity = found.identity;
     // Also notify listeners of unseen deletions. Without those revisions, agents would consider this replica stale.
     for (const key of new Set([...history.list(), ...read.latest()].map((one) => one.key)))
@@ -247,6 +265,14 @@ export class NatsFollower {
   }
 
   #save(): void {
-    if (this.history.lastRevision > 0) void this.lastGood.save();
+    if (this.history.lastRevision > 0) void this.#saver.save();
+  }
+
+  async #writeLastGood(): Promise<void> {
+    // A write that was in flight at the stop can still be confirmed, and must not overlap the last write.
+    await this.#closing;
+    const added = this.#unsaved;
+    this.#unsaved = [];
+    await this.#options.lastGood.save(() => this.content(), added && { forgotten: [], added });
   }
 }

@@ -202,7 +202,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     this.#lose(disconnectedProblem({ message: "this server is shutting down" }));
     this.#reconnection?.end();
     await this.#link.close();
-    await this.#copy.lastGood.stop();
+    await this.#copy.close();
   }
 
   async #write(change: ResourceChange): Promise<Revision> {

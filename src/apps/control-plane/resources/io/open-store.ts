@@ -11,9 +11,10 @@ import type {
   SavedResources,
   ValueSigner,
 } from "../resource-store.ts";
-import { encodeResourceFile, lastGoodCopyAt, openFileStore } from "./file-store.ts";
+import { lastGoodCopyAt, openFileStore } from "./file-store.ts";
 import { memoryStore, unwritableStore } from "./local-store.ts";
 import { NatsStore } from "./nats-store.ts";
+import { encodeResourceFile } from "./resource-file.ts";
 
 /** The resource file of a single server. The name dates from release 0.1, as does that of `COPY_FILE`. */
 const OWN_FILE = "policies";

@@ -2,10 +2,16 @@ import { z } from "zod";
 import { MAX_BALANCING_CHARACTERS } from "../../../../balancing/core/balancing.ts";
 import { LaterFormatError } from "../../../../shared/core/later-format.ts";
 import { isName } from "../../../../shared/core/names.ts";
-import { isKindName, keyOfName, splitResourceKey } from "../../../../shared/core/resource.ts";
+import {
+  isKindName,
+  keyOfName,
+  type ResourceKey,
+  splitResourceKey,
+} from "../../../../shared/core/resource.ts";
 import { withoutChangeCount } from "../core/guards.ts";
-import { assignRevision, type NewRevision, POLICY_KIND } from "../core/revision.ts";
-import type { SavedResources, ValueSigner } from "../resource-store.ts";
+import { ResourceHistory } from "../core/resource-history.ts";
+import { assignRevision, type NewRevision, POLICY_KIND, type Revision } from "../core/revision.ts";
+import type { ResourceChanges, SavedResources, ValueSigner } from "../resource-store.ts";
 
 /** A revision in a store. Fields that only a later version knows are dropped. */
 const stored = z
@@ -33,9 +39,13 @@ const versioned = z.object({
   mac: z.string().optional(),
 });
 
-const file = z.object({
-  createdMs: z.number().int().nonnegative(),
-  revisions: z.array(stored.safeExtend({ revision: z.number().int().positive() })),
+const revisionList = z.array(stored.safeExtend({ revision: z.number().int().positive() }));
+
+const file = z.object({ createdMs: z.number().int().nonnegative(), revisions: revisionList });
+
+const journalEntry = z.object({
+  forgotten: z.array(z.string()).default([]),
+  revisions: revisionList.default([]),
 });
 
 /** A chunk takes a few milliseconds to serialize. The event loop runs while each chunk is written. */
@@ -44,7 +54,7 @@ const CHUNK_CHARACTERS = 256 * 1024;
 export function* serializeInChunks({ identity, revisions }: SavedResources): Generator<Buffer> {
   let text = `{"createdMs":${identity},"revisions":[`;
   for (const [index, one] of revisions.entries()) {
-    text += (index === 0 ? "" : ",") + JSON.stringify({ revision: one.revision, ...toStored(one) });
+    text += (index === 0 ? "" : ",") + numberedJson(one);
     if (text.length < CHUNK_CHARACTERS) continue;
     yield Buffer.from(text);
     text = "";
@@ -52,13 +62,44 @@ export function* serializeInChunks({ identity, revisions }: SavedResources): Gen
   yield Buffer.from(`${text}]}`);
 }
 
-/** @throws Error if the text is not a valid resource file. */
-export function fileFromJson(text: string): SavedResources {
+/** The spec is JSON already. Parsing it only to encode it again would take most of a snapshot's time. */
+function numberedJson(one: Revision): string {
+  const { spec: _, ...fields } = toStored({ ...one, spec: undefined });
+  const json = JSON.stringify({ revision: one.revision, ...fields });
+  return `${json.slice(0, -1)},"spec":${one.spec ?? "null"}}`;
+}
+
+/** Encodes changes for the journal of a resource file, about one chunk per entry. */
+export function* journalEntriesOf({
+  forgotten,
+  added,
+}: ResourceChanges): Generator<z.input<typeof journalEntry>> {
+  if (forgotten.length > 0) yield { forgotten: [...forgotten] };
+  let revisions: z.input<typeof revisionList> = [];
+  let characters = 0;
+  for (const one of added) {
+    revisions.push({ revision: one.revision, ...toStored(one) });
+    characters += one.spec?.length ?? 0;
+    if (characters < CHUNK_CHARACTERS) continue;
+    yield { revisions };
+    [revisions, characters] = [[], 0];
+  }
+  if (revisions.length > 0) yield { revisions };
+}
+
+/** @throws Error if the text and the entries of its journal are not a valid resource file. */
+export function fileFromJson(text: string, journal: readonly unknown[]): SavedResources {
   const { createdMs: identity, revisions } = file.parse(JSON.parse(text));
-  return {
-    identity,
-    revisions: revisions.map((one) => assignRevision(fromStored(one), one.revision, identity)),
-  };
+  const numbered = (list: z.output<typeof revisionList>): Revision[] =>
+    list.map((one) => assignRevision(fromStored(one), one.revision, identity));
+  if (journal.length === 0) return { identity, revisions: numbered(revisions) };
+  const history = new ResourceHistory(numbered(revisions));
+  for (const entry of journal) {
+    const changes = journalEntry.parse(entry);
+    for (const key of changes.forgotten) history.forget(key as ResourceKey);
+    for (const revision of numbered(changes.revisions)) history.record(revision);
+  }
+  return { identity, revisions: history.revisions() };
 }
 
 /** A parsed revision. Only a deletion may be unsigned, because `nats kv del` produces no signature. */
