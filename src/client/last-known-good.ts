@@ -29,6 +29,11 @@ export interface SavedAgentSnapshot extends AgentSnapshot {
 export interface AgentSnapshotStore {
   /** @returns `undefined` when nothing was saved, or the file is damaged. */
   load(): SavedAgentSnapshot | undefined;
-  /** @throws MeshError STORAGE_FAILED; the previously saved state is kept then. */
+  /**
+   * @param known must never be modified, because the next save is compared with it.
+   * @throws MeshError STORAGE_FAILED; the previously saved state is kept then.
+   */
   save(known: AgentSnapshot): Promise<void>;
+  /** Leaves the saved state in a form that earlier releases can read. Never rejects. */
+  close?(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { FakeLog } from "../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { SAVE_RETRY_MS } from "../shared/timing/retried-save.ts";
@@ -9,12 +9,14 @@ function saving() {
   const log = new FakeLog();
   const writes: (() => void)[] = [];
   let isBroken = false;
+  const close = vi.fn(async () => undefined);
   const saver = createEndpointSaver({
     clock,
     log,
     content: () => ({ services: [], positions: [] }),
     store: {
       load: () => undefined,
+      close,
       save: () =>
         isBroken
           ? Promise.reject(new Error("disk full"))
@@ -28,6 +30,7 @@ function saving() {
     log,
     saver,
     writes,
+    close,
     breakDisk(isFull = true) {
       isBroken = isFull;
     },
@@ -58,14 +61,16 @@ test("the state saver combines all changes within 2 s into one write", async () 
   expect(writes).toHaveLength(2);
 });
 
-test("stopping the state saver writes pending changes once", async () => {
-  const { clock, saver, writes } = saving();
+test("stopping the state saver writes pending changes once, and then closes the store", async () => {
+  const { clock, saver, writes, close } = saving();
   saver.saveLater();
   const stopped = saver.stop();
   await settled();
   expect(writes).toHaveLength(1);
+  expect(close).not.toHaveBeenCalled();
   writes[0]?.();
   await stopped;
+  expect(close).toHaveBeenCalledOnce();
   clock.advance(10 * SAVE_RETRY_MS);
   await settled();
   expect(writes).toHaveLength(1);

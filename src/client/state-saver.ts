@@ -15,5 +15,10 @@ export function createEndpointSaver(options: {
 }): RetriedSave {
   const { store, clock, log, content } = options;
   const onFailure = (error: Error): void => log.warn({ error: String(error) }, SAVE_FAILED);
-  return new RetriedSave(clock, () => store.save(content()), onFailure);
+  return new RetriedSave(
+    clock,
+    () => store.save(content()),
+    onFailure,
+    () => store.close?.(),
+  );
 }

@@ -1,37 +1,11 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { savedService as service } from "../../../test/support/client/saved-services.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
-import type { Endpoint } from "../../shared/core/endpoint.ts";
-import { NO_LOCALITY, NO_METADATA } from "../../shared/core/instance.ts";
-import type { InstanceId, RegistrationId } from "../../shared/core/names.ts";
 import type { AgentSnapshot, SavedService } from "../last-known-good.ts";
 import { createEndpointFile, MAX_SAVED_AGE_MS } from "./endpoint-file.ts";
-
-function endpoint(number: number): Endpoint {
-  return {
-    id: `i-${number}` as InstanceId,
-    registrationId: `r-${number}` as RegistrationId,
-    address: { kind: "ip", value: "10.0.0.7" },
-    ports: [{ name: "http", port: 8080, protocol: "http1" }],
-    weight: 100,
-    priority: 0,
-    locality: NO_LOCALITY,
-    state: "healthy",
-    metadata: NO_METADATA,
-    hash: 2n ** 63n + BigInt(number),
-    operatorRevision: number,
-    firstRegistered: number,
-  };
-}
-
-function service(name: string, endpointCount: number): SavedService {
-  const endpoints = Array.from({ length: endpointCount }, (_, i) => endpoint(i));
-  const digest = { count: endpointCount, sum: 7n };
-  const resume = { epoch: 1_700_000_000_000, version: 9, digest };
-  return { namespace: "default", service: name, endpoints, resume };
-}
 
 const known = (services: readonly SavedService[]): AgentSnapshot => ({ services, positions: [] });
 

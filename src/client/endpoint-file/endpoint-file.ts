@@ -1,36 +1,26 @@
-import { randomUUID } from "node:crypto";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import type { MeshIdentity } from "../../identity/mesh-identity.ts";
 import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { LaterFormatError } from "../../shared/core/later-format.ts";
 import { errorMessage, MeshError } from "../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../shared/core/names.ts";
-import {
-  type ChecksummedContent,
-  readChecksummed,
-  setAsideCorruptFile,
-  writeChecksummed,
-} from "../../shared/files/checksummed.ts";
+import { type ChecksummedContent, setAsideCorruptFile } from "../../shared/files/checksummed.ts";
 import { assertSupportedFileVersion, ENDPOINTS_FILE } from "../../shared/files/formats.ts";
+import { type FileSnapshot, JournaledFile } from "../../shared/files/journaled-file.ts";
 import { makeFolder } from "../../shared/files/make-folder.ts";
-import { storageFailedError } from "../../shared/files/storage-error.ts";
 import type { Log } from "../../shared/log/log.ts";
 import type { Clock } from "../../shared/timing/clock.ts";
 import { SerialQueue } from "../../shared/timing/serial-queue.ts";
-import type {
-  AgentSnapshot,
-  AgentSnapshotStore,
-  SavedAgentSnapshot,
-  SavedService,
-} from "../last-known-good.ts";
-import { decodeService, writeService } from "./saved-service.ts";
+import type { AgentSnapshotStore, SavedAgentSnapshot, SavedService } from "../last-known-good.ts";
+import { decodeService, ENDPOINTS_PER_SLICE, partsOf, writeService } from "./saved-service.ts";
+import { changesBetween, withChanges } from "./snapshot-changes.ts";
 
 /** The maximum age of saved endpoints. Older addresses may have been reassigned to other processes. */
 export const MAX_SAVED_AGE_MS = 24 * 3_600_000;
 
-/** Encoding a slice takes a few milliseconds. The event loop serves requests between slices. */
-const ENDPOINTS_PER_SLICE = 500;
+/** The version of a file without a journal, which release 0.4.0 reads. */
+const PLAIN_VERSION = 2;
 
 const FILE_NAME = "last-known-good";
 
@@ -66,7 +56,8 @@ export function openEndpointFile(
 /**
  * Stores an agent's endpoints in one file. The body has three parts: the time of saving, the version vector (a count,
  * then each replica, epoch and sequence), and length-prefixed weir.v1.ResolveResponse messages. Numbers are varints,
- * and names are length-prefixed. A large service is split into several adjacent messages.
+ * and names are length-prefixed. A large service is split into several adjacent messages. Later saves append only
+ * their differences, as a journal.
  * @param problem receives the reason why an existing file was not used
  */
 export function createEndpointFile(
@@ -76,59 +67,67 @@ export function createEndpointFile(
   maxAgeMs = MAX_SAVED_AGE_MS,
 ): AgentSnapshotStore {
   const writes = new SerialQueue();
+  // During a takeover, two agents write this file.
+  const file = new JournaledFile(path, ENDPOINTS_FILE, { isShared: true });
+  /** The content of the file, as this process last read or wrote it. */
+  let stored: SavedAgentSnapshot | undefined;
+  const save = async (next: SavedAgentSnapshot): Promise<void> => {
+    if (stored === undefined || !(await file.append(changesBetween(stored, next)))) {
+      // The other agent may run a later release.
+      assertSupportedFileVersion(path, ENDPOINTS_FILE);
+      await file.replace(snapshotOf(next));
+    }
+    stored = next;
+  };
   return {
-    load: () => load(path, { wallMs: clock.wallMs(), maxAgeMs }, problem),
-    save: (known) => writes.run(() => save(path, known, clock.wallMs())),
+    load() {
+      stored = load(path, file, { wallMs: clock.wallMs(), maxAgeMs }, problem);
+      return stored;
+    },
+    save: (known) => writes.run(() => save({ ...known, savedAtWallMs: clock.wallMs() })),
+    close: () =>
+      writes.run(async () => {
+        const last = stored;
+        if (last !== undefined) await file.seal(() => snapshotOf(last));
+      }),
   };
 }
 
-async function save(path: string, known: AgentSnapshot, wallMs: number): Promise<void> {
-  try {
-    makeFolder(dirname(path));
-  } catch (error) {
-    throw storageFailedError("create", dirname(path), error);
-  }
-  // During a takeover, two agents write this file, and one may run a later release.
-  assertSupportedFileVersion(path, ENDPOINTS_FILE);
-  await writeChecksummed(
-    path,
-    ENDPOINTS_FILE,
-    encode(known, wallMs),
-    `${path}.${randomUUID()}.tmp`,
-  );
+function snapshotOf(saved: SavedAgentSnapshot): FileSnapshot {
+  return { chunks: encode(saved), plainVersion: () => PLAIN_VERSION };
 }
 
-function* encode({ services, positions }: AgentSnapshot, wallMs: number): Generator<Uint8Array> {
-  const slice = new BinaryWriter().uint64(Math.round(wallMs)).uint64(positions.length);
+function* encode({
+  services,
+  positions,
+  savedAtWallMs,
+}: SavedAgentSnapshot): Generator<Uint8Array> {
+  const slice = new BinaryWriter().uint64(Math.round(savedAtWallMs)).uint64(positions.length);
   for (const { replicaId, epoch, sequence } of positions) {
     slice.string(replicaId).uint64(epoch).uint64(sequence);
   }
   let count = 0;
   for (const service of services) {
-    let start = 0;
-    do {
-      const part = service.endpoints.slice(start, start + ENDPOINTS_PER_SLICE);
-      const message = { ...service, ...(start > 0 && { resources: [] }), endpoints: part };
-      writeService(message, slice.fork()).join();
-      start += ENDPOINTS_PER_SLICE;
-      count += part.length + 1;
-      if (count >= ENDPOINTS_PER_SLICE) {
-        yield slice.finish();
-        count = 0;
-      }
-    } while (start < service.endpoints.length);
+    for (const part of partsOf(service)) {
+      writeService(part, slice.fork()).join();
+      count += part.endpoints.length + 1;
+      if (count < ENDPOINTS_PER_SLICE) continue;
+      yield slice.finish();
+      count = 0;
+    }
   }
   yield slice.finish();
 }
 
 function load(
   path: string,
+  journaled: JournaledFile,
   { wallMs, maxAgeMs }: { readonly wallMs: number; readonly maxAgeMs: number },
   problem: (reason: string) => void,
 ): SavedAgentSnapshot | undefined {
   let file: ChecksummedContent;
   try {
-    file = readChecksummed(path, ENDPOINTS_FILE);
+    file = journaled.read();
   } catch (error) {
     if (!(error instanceof LaterFormatError)) throw error;
     // Continue without the file: it is only a cache, and an agent that fails to start breaks its programs' requests.
@@ -136,7 +135,7 @@ function load(
     return undefined;
   }
   if (file.kind === "missing") return undefined;
-  const saved = file.kind === "ok" ? decode(file.body, file.version) : file.reason;
+  const saved = file.kind === "ok" ? decode(file) : file.reason;
   if (typeof saved === "string") {
     problem(`${path} cannot be used: ${saved}; it was set aside as ${setAsideCorruptFile(path)}`);
     return undefined;
@@ -149,7 +148,11 @@ function load(
 }
 
 /** @returns the problem as text when the body cannot be read. */
-function decode(body: Uint8Array, version: number): SavedAgentSnapshot | string {
+function decode({
+  body,
+  version,
+  journal,
+}: ChecksummedContent & { kind: "ok" }): SavedAgentSnapshot | string {
   try {
     const reader = new BinaryReader(body);
     const savedAtWallMs = Number(reader.uint64());
@@ -167,7 +170,8 @@ function decode(body: Uint8Array, version: number): SavedAgentSnapshot | string 
       if (known === undefined) services.set(key, { ...part, endpoints: [...part.endpoints] });
       else known.endpoints.push(...part.endpoints);
     }
-    return { services: [...services.values()], positions, savedAtWallMs };
+    const snapshot = { services: [...services.values()], positions, savedAtWallMs };
+    return withChanges(snapshot, journal?.entries ?? []);
   } catch (error) {
     return errorMessage(error);
   }

@@ -1,13 +1,11 @@
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import {
-  asBuffer,
   resumeTokenFromWire,
   resumeTokenToWire,
   serviceRecordToWire,
   serviceResourcesFromWire,
 } from "../../discovery/wire/update.ts";
 import { ResolveResponse } from "../../gen/weir/v1/discovery.ts";
-import type { Endpoint } from "../../shared/core/endpoint.ts";
 import { endpointFromWire, writeEndpoint } from "../../shared/wire/endpoint.ts";
 import { uncheckedDefaults } from "../../shared/wire/instance.ts";
 import type { SavedService } from "../last-known-good.ts";
@@ -15,8 +13,18 @@ import type { SavedService } from "../last-known-good.ts";
 /** The tag of `ResolveResponse.endpoints`. */
 const ENDPOINTS = 18;
 
-/** The encoded endpoints, so that a save encodes only the changed ones. Strings need half the memory of byte arrays. */
-const fields = new WeakMap<Endpoint, string>();
+/** Encoding a slice takes a few milliseconds. The event loop serves requests between slices. */
+export const ENDPOINTS_PER_SLICE = 500;
+
+/** Splits a large service into parts of one slice each. Only the first part has the resources. */
+export function* partsOf(service: SavedService): Generator<SavedService> {
+  let start = 0;
+  do {
+    const endpoints = service.endpoints.slice(start, start + ENDPOINTS_PER_SLICE);
+    yield { ...service, ...(start > 0 && { resources: [] }), endpoints };
+    start += ENDPOINTS_PER_SLICE;
+  } while (start < service.endpoints.length);
+}
 
 /** Encodes a service as a `weir.v1.ResolveResponse`, for an agent to save to disk. */
 export function writeService(
@@ -30,15 +38,8 @@ export function writeService(
     settled: true,
   };
   ResolveResponse.encode(message, writer);
-  return writer.raw(Buffer.from(saved.endpoints.map(fieldOf).join(""), "latin1"));
-}
-
-function fieldOf(endpoint: Endpoint): string {
-  return fields.getOrInsertComputed(endpoint, () => {
-    const writer = new BinaryWriter();
-    writeEndpoint(endpoint, writer.uint32(ENDPOINTS));
-    return asBuffer(writer.finish()).toString("latin1");
-  });
+  for (const endpoint of saved.endpoints) writeEndpoint(endpoint, writer.uint32(ENDPOINTS));
+  return writer;
 }
 
 /** @throws Error for malformed bytes. */

@@ -30,8 +30,11 @@ export const CONSUL_FILE: FileFormat = { magic: "weir-consul", version: 1 };
 export const AUTHORITY_FILE: FileFormat = { magic: "weir-authority", version: 1 };
 /** A member's key, certificates and trust configuration, as JSON. */
 export const IDENTITY_FILE: FileFormat = { magic: "weir-identity", version: 1 };
-/** An agent's saved endpoints. Version 1 lacks the replicas' replication positions. */
-export const ENDPOINTS_FILE: FileFormat = { magic: "weir-last-known-good", version: 2 };
+/**
+ * An agent's saved endpoints. Version 1 lacks the replicas' replication positions. Version 3 adds a journal of later
+ * changes, and is replaced by version 2 at a clean stop.
+ */
+export const ENDPOINTS_FILE: FileFormat = { magic: "weir-last-known-good", version: 3 };
 /** The key and URL of a gateway's account at a certificate authority, as JSON. */
 export const ACME_ACCOUNT_FILE: FileFormat = { magic: "weir-acme-account", version: 1 };
 /** A host's certificate and key, pending ACME order and last failure, as JSON. */

@@ -15,6 +15,7 @@ export class RetriedSave {
   readonly #clock: Pick<Clock, "after">;
   readonly #write: () => Promise<void>;
   readonly #onFailure: (error: Error) => void;
+  readonly #finish: (() => Promise<void> | undefined) | undefined;
   readonly #queue = new SerialQueue();
   /** The write that has not started yet. All saves until its start share it. */
   #next: Promise<void> | undefined;
@@ -28,15 +29,18 @@ export class RetriedSave {
   /**
    * @param write stores the current state
    * @param onFailure is called for the first of consecutive failures
+   * @param finish is called by `stop`, after the last write. It must not reject.
    */
   constructor(
     clock: Pick<Clock, "after">,
     write: () => Promise<void>,
     onFailure: (error: Error) => void,
+    finish?: () => Promise<void> | undefined,
   ) {
     this.#clock = clock;
     this.#write = write;
     this.#onFailure = onFailure;
+    this.#finish = finish;
   }
 
   get failure(): Error | undefined {
@@ -85,6 +89,7 @@ export class RetriedSave {
     this.#cancelTimer?.();
     await this.finished();
     if (this.#isDirty) await this.save();
+    if (this.#finish !== undefined) await this.#queue.run(this.#finish);
   }
 
   async #attempt(): Promise<void> {

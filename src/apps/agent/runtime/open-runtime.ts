@@ -274,6 +274,7 @@ export function endpointCache(
   return {
     load: file.load,
     save: async (known) => (cache.mayWrite() ? file.save(known) : undefined),
+    close: async () => (cache.mayWrite() ? file.close?.() : undefined),
   };
 }
 

@@ -77,6 +77,7 @@ export class RegionImport {
       clock,
       () => file.save({ services: this.#cache.saved(), positions: this.#seen.list() }),
       (error) => log.warn({ region, error: error.message }, SAVE_FAILED),
+      () => file.close?.(),
     );
     const saved = file.load();
     this.#cache.restore(saved?.services ?? []);

@@ -55,7 +55,6 @@ export class NatsFollower {
   /** The last attempt to read the whole stream failed, so no changes arrive. */
   isInterrupted = false;
   readonly #saver: RetriedSave;
-  #closing: Promise<void> | undefined;
   readonly #options: FollowerOptions;
   /** The stream's latest revision when the watch started. */
   #startRevision = 0;
@@ -77,6 +76,7 @@ export class NatsFollower {
       options.clock,
       () => this.#writeLastGood(),
       (err) => options.log.error({ err }, "cannot write the last good copy of policies"),
+      () => options.lastGood.close?.(() => this.content()),
     );
   }
 
@@ -152,10 +152,8 @@ export class NatsFollower {
   }
 
   /** Completes the last good copy. */
-  async close(): Promise<void> {
-    await this.#saver.stop();
-    this.#closing ??= this.#options.lastGood.close?.(() => this.content());
-    await this.#closing;
+  close(): Promise<void> {
+    return this.#saver.stop();
   }
 
   async #readAll(bucket: NatsBucket, attempt = 1): Promise<void> {
@@ -268,11 +266,9 @@ export class NatsFollower {
     if (this.history.lastRevision > 0) void this.#saver.save();
   }
 
-  async #writeLastGood(): Promise<void> {
-    // A write that was in flight at the stop can still be confirmed, and must not overlap the last write.
-    await this.#closing;
+  #writeLastGood(): Promise<void> {
     const added = this.#unsaved;
     this.#unsaved = [];
-    await this.#options.lastGood.save(() => this.content(), added && { forgotten: [], added });
+    return this.#options.lastGood.save(() => this.content(), added && { forgotten: [], added });
   }
 }
