@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { aControlPlane, aRegisterInput } from "../../test/support/control-plane/control-plane.ts";
 import { ReplicaPair } from "../../test/support/replication/replica-pair.ts";
-import { renderServerMetrics } from "../apps/control-plane/admin/metrics.ts";
+import { metricsText } from "../../test/support/telemetry/metrics-text.ts";
+import { serverMetrics } from "../apps/control-plane/admin/metrics.ts";
 import { hlcAt } from "../registry/core/hlc.ts";
 
 test("replicas report each other's state and lag, and whether their records agree", async () => {
@@ -51,7 +52,7 @@ test("a future-dated registration is counted, but not in the field for which `we
     futureDatedCount: 1,
     quarantinedCount: 0,
   });
-  expect(renderServerMetrics(two, two.admin.status())).toContain(
+  expect(metricsText(serverMetrics(two, two.admin.status()))).toContain(
     'weir_quarantined_records_total{peer="one"} 1',
   );
 });
@@ -69,7 +70,9 @@ test("a silent replica is marked suspect, and a partitioned replica reports itse
   expect(three.admin.cluster()?.members[0]?.isIsolated).toBe(true);
   expect(two.admin.cluster()?.members[0]?.isIsolated).toBe(false);
   expect([two, three].map(({ admin }) => admin.cluster()?.isSynced)).toEqual([true, false]);
-  expect(renderServerMetrics(three, three.admin.status())).toContain("weir_cluster_synced 0");
+  expect(metricsText(serverMetrics(three, three.admin.status()))).toContain(
+    "weir_cluster_synced 0",
+  );
 });
 
 test("each replica reports the leader that it knows", async () => {
@@ -82,8 +85,10 @@ test("each replica reports the leader that it knows", async () => {
   const other = pair.start("two");
   expect(led.admin.cluster()?.leader).toBe("one");
   expect(other.admin.cluster()?.leader).toBe("");
-  expect(renderServerMetrics(led, led.admin.status())).toContain("weir_cluster_leader 1");
-  expect(renderServerMetrics(other, other.admin.status())).toContain("weir_cluster_leader 0");
+  expect(metricsText(serverMetrics(led, led.admin.status()))).toContain("weir_cluster_leader 1");
+  expect(metricsText(serverMetrics(other, other.admin.status()))).toContain(
+    "weir_cluster_leader 0",
+  );
 });
 
 test("a standalone server reports no cluster status", () => {

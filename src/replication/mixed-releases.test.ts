@@ -6,7 +6,8 @@ import {
 } from "../../test/support/control-plane/control-plane.ts";
 import { sendOtherReleaseHeartbeats } from "../../test/support/replication/other-release.ts";
 import { ReplicaPair } from "../../test/support/replication/replica-pair.ts";
-import { renderServerMetrics } from "../apps/control-plane/admin/metrics.ts";
+import { metricsText } from "../../test/support/telemetry/metrics-text.ts";
+import { serverMetrics } from "../apps/control-plane/admin/metrics.ts";
 import { AlarmSenderElection } from "../apps/control-plane/alarms/sending-replica.ts";
 import { GATED_CAPABILITIES, REPLICA_CAPABILITIES } from "../shared/core/capabilities.ts";
 import { RETIRED_AFTER_MS } from "./core/feature-gate.ts";
@@ -98,7 +99,9 @@ test.each([1, 3])(
       expect(plane.admin.cluster()?.strays).toEqual([{ replicaId: "stray", protocolVersion }]);
       expect(waitsFor()).toEqual([]);
       expect(lines.filter((line) => line.includes('"stray" speaks version'))).toHaveLength(1);
-      expect(renderServerMetrics(plane, plane.admin.status())).toContain("weir_cluster_strays 1\n");
+      expect(metricsText(serverMetrics(plane, plane.admin.status()))).toContain(
+        "weir_cluster_strays 1\n",
+      );
     }
   },
 );

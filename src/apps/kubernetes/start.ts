@@ -1,5 +1,6 @@
-import { METRICS_CONTENT_TYPE, MetricsBuilder } from "../../shared/core/metrics-text.ts";
+import { MetricsBuilder } from "../../shared/core/metrics-text.ts";
 import type { SyncAdminRoutes } from "../../shared/http/admin-http.ts";
+import { metricsPage } from "../../shared/http/metrics-page.ts";
 import type { ControllerConfig } from "./config.ts";
 import type { ControllerDependencies, ControllerPart } from "./controller-part.ts";
 import { startGatewayController } from "./gateways/start.ts";
@@ -29,11 +30,7 @@ export function startController(
   const metrics = () => {
     const text = new MetricsBuilder();
     for (const part of parts) part.writeMetrics(text);
-    return {
-      status: 200,
-      contentType: METRICS_CONTENT_TYPE,
-      body: text.toString(),
-    };
+    return metricsPage(text.families);
   };
   return {
     pages: {

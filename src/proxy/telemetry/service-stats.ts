@@ -1,5 +1,5 @@
 import type { EndpointLoad } from "../../balancing/core/endpoint-load.ts";
-import type { RequestResult } from "../../shared/core/request-outcome.ts";
+import { REQUEST_OUTCOMES, type RequestResult } from "../../shared/core/request-outcome.ts";
 import { AttemptCounter } from "../../telemetry/core/attempt-counter.ts";
 import type { CloseReason } from "../../telemetry/core/connection-counts.ts";
 import type { MeteredConnection } from "../../telemetry/core/connection-meter.ts";
@@ -39,6 +39,15 @@ export class ServiceStats extends AttemptStats {
   readonly requests = new RequestCounter();
   readonly #byEndpoint = new WeakMap<EndpointLoad, AttemptStats>();
   #active: EndpointLoad[] = [];
+
+  /** Whether a request or a connection has ever been meant for the service. */
+  get isUsed(): boolean {
+    const { totals } = this.requests;
+    return (
+      this.begun + this.unavailable + this.ejections > 0 ||
+      REQUEST_OUTCOMES.some((outcome) => totals[outcome] > 0)
+    );
+  }
 
   beginAt(load: EndpointLoad): void {
     const own = this.of(load);

@@ -50,6 +50,8 @@ export interface ServiceEntry extends ServiceRecord {
    * It is never reset, because a restarted replica forgets services without instances, whose outage must stay visible.
    */
   isConfirmed: boolean;
+  /** Set once the metrics have had counters for the service, so that no counter vanishes again. */
+  isCounted?: true;
   /** The monotonic time of the last update, or of the save to disk; `undefined` if unknown. */
   updatedAtMs: number | undefined;
   isForbiddenReported: boolean;
@@ -132,15 +134,35 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     return this.#entries.values();
   }
 
-  /** Returns the confirmed services, and the sum of the requests to all other names. */
-  measured(): { services: ServiceEntry[]; unknownNames: UnknownNameCounts } {
+  /**
+   * Returns the confirmed services, and the sum of the requests to all other names. `counted` leaves out the services
+   * that are here only because all services are watched, since their counters would be thousands of zeros.
+   */
+  measured(): {
+    services: ServiceEntry[];
+    counted: ServiceEntry[];
+    unknownNames: UnknownNameCounts;
+  } {
     const services: ServiceEntry[] = [];
     for (const entry of this.#entries.values()) {
       entry.isConfirmed ||= this.#options.isConfigured?.(entry.key) === true;
       if (entry.isConfirmed) services.push(entry);
       else this.#unknownNames.collect(entry.upstream.stats);
     }
-    return { services, unknownNames: this.#unknownNames };
+    for (const entry of services)
+      if (!entry.isCounted && this.#isWanted(entry)) entry.isCounted = true;
+    const counted = services.filter(({ isCounted }) => isCounted);
+    return { services, counted, unknownNames: this.#unknownNames };
+  }
+
+  /** A worker process follows each service that it calls. */
+  #isWanted({ key, upstream }: ServiceEntry): boolean {
+    return (
+      !this.wantsAll ||
+      upstream.stats.isUsed ||
+      this.#followers.has(key) ||
+      this.#options.isConfigured?.(key) === true
+    );
   }
 
   *upstreams(): Iterable<UpstreamService> {

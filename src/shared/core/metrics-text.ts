@@ -9,6 +9,12 @@ export interface MetricSample {
   readonly value: number;
 }
 
+/** The series that differ only in the value of one more label. */
+export interface SplitSample<Part extends string> {
+  readonly labels?: MetricLabels;
+  readonly counts: Readonly<Record<Part, number>>;
+}
+
 export interface HistogramSample {
   readonly labels?: MetricLabels;
   /** The count per bucket, not cumulative. Has one more entry than there are bounds. */
@@ -16,31 +22,63 @@ export interface HistogramSample {
   readonly sum: number;
 }
 
-/** One line of a family. The lines of a histogram add a suffix to the family's name. */
-export interface MetricSeries {
-  readonly name: string;
-  /** As between the braces of the line, so that the lines of a histogram format their common labels once. */
-  readonly labels: string;
-  readonly value: number;
+/** What distinguishes a line from the other lines of its row. */
+interface MetricLine {
+  /** The lines of a histogram add a suffix to the family's name. */
+  readonly suffix: string;
+  /** As between the braces of the line. */
+  readonly label: string;
 }
 
-/** A metric with all its series, as plain data that can be merged, relabelled or sent to another process. */
-export interface MetricFamily {
+/** Lines with common labels, such as one histogram. Their values were read at one moment, so they agree. */
+export interface MetricRow {
+  /** As between the braces of a line. The text has no line break. */
+  readonly labels: string;
+  /** One value for each of the family's `lines`. */
+  readonly values: ArrayLike<number>;
+}
+
+export interface MetricDescription {
   readonly name: string;
   readonly help: string;
   readonly type: "counter" | "gauge" | "histogram";
-  readonly series: readonly MetricSeries[];
+  readonly lines: readonly MetricLine[];
 }
 
+export interface MetricFamily extends MetricDescription {
+  /** Can be read only once. Each row is made when it is read, so a large page is never in memory as a whole. */
+  readonly rows: Iterable<MetricRow>;
+}
+
+const ONE_LINE: readonly MetricLine[] = [{ suffix: "", label: "" }];
+
+/**
+ * Describes the families of a page. Pass a long list of samples as an iterator, which is read while the page is sent.
+ * Iterate over a copy of a collection that may change meanwhile, because an entry that is added again would repeat a series.
+ */
 export class MetricsBuilder {
   readonly families: MetricFamily[] = [];
 
-  counter(name: string, help: string, samples: readonly MetricSample[]): void {
-    this.families.push({ name, help, type: "counter", series: seriesOf(name, samples) });
+  counter(name: string, help: string, samples: Iterable<MetricSample>): void {
+    this.#add({ name, help, type: "counter", lines: ONE_LINE }, samples, ({ value }) => [value]);
   }
 
-  gauge(name: string, help: string, samples: readonly MetricSample[]): void {
-    this.families.push({ name, help, type: "gauge", series: seriesOf(name, samples) });
+  gauge(name: string, help: string, samples: Iterable<MetricSample>): void {
+    this.#add({ name, help, type: "gauge", lines: ONE_LINE }, samples, ({ value }) => [value]);
+  }
+
+  /** Adds a counter whose samples each have a series for all `parts`, which are the values of `label`. */
+  counterBy<Part extends string>(
+    name: string,
+    help: string,
+    label: string,
+    parts: readonly Part[],
+    samples: Iterable<SplitSample<NoInfer<Part>>>,
+  ): void {
+    const lines = parts.map((part) => ({ suffix: "", label: formatLabels({ [label]: part }) }));
+    this.#add({ name, help, type: "counter", lines }, samples, ({ counts }) =>
+      parts.map((part) => counts[part]),
+    );
   }
 
   /** @param bounds upper bounds in the metric's unit, ascending, without infinity. */
@@ -48,47 +86,74 @@ export class MetricsBuilder {
     name: string,
     help: string,
     bounds: readonly number[],
-    samples: readonly HistogramSample[],
+    samples: Iterable<HistogramSample>,
   ): void {
-    const series: MetricSeries[] = [];
-    const bucketName = `${name}_bucket`;
-    const bucketLabels = [...bounds.map(boundText), "+Inf"].map((le) => formatLabels({ le }));
-    for (const sample of samples) {
-      const labels = formatLabels(sample.labels);
+    const lines = [
+      ...[...bounds.map(boundText), "+Inf"].map((le) => ({
+        suffix: "_bucket",
+        label: formatLabels({ le }),
+      })),
+      { suffix: "_sum", label: "" },
+      { suffix: "_count", label: "" },
+    ];
+    this.#add({ name, help, type: "histogram", lines }, samples, ({ counts, sum }) => {
+      const values: number[] = [];
       let total = 0;
-      for (const [i, le] of bucketLabels.entries()) {
-        total += sample.counts[i] ?? 0;
-        series.push({ name: bucketName, labels: joinLabels(labels, le), value: total });
+      for (let i = 0; i <= bounds.length; i++) {
+        total += counts[i] ?? 0;
+        values.push(total);
       }
-      series.push({ name: `${name}_sum`, labels, value: sample.sum });
-      series.push({ name: `${name}_count`, labels, value: total });
-    }
-    this.families.push({ name, help, type: "histogram", series });
+      values.push(sum, total);
+      return values;
+    });
   }
 
-  toString(): string {
-    return formatMetrics(this.families);
+  #add<Sample extends { readonly labels?: MetricLabels }>(
+    description: MetricDescription,
+    samples: Iterable<Sample>,
+    valuesOf: (sample: Sample) => readonly number[],
+  ): void {
+    const rows = Iterator.from(samples).map((sample) => ({
+      labels: formatLabels(sample.labels),
+      values: valuesOf(sample),
+    }));
+    this.families.push({ ...description, rows });
   }
 }
 
-export function formatMetrics(families: readonly MetricFamily[]): string {
-  let text = "";
-  for (const { name, help, type, series } of families) {
-    text += `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
-    for (const one of series) text += `${seriesId(one)} ${one.value}\n`;
+/** Yields a page row by row. Families with the same name are written as one, so their rows must have different labels. */
+export function* formatMetrics(families: readonly MetricFamily[]): Generator<string> {
+  for (const parts of Map.groupBy(families, ({ name }) => name).values()) {
+    const [{ name, help, type, lines }] = parts as [MetricFamily];
+    yield `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
+    const formatRow = rowFormatter(name, lines);
+    for (const { rows } of parts) for (const row of rows) yield formatRow(row);
   }
-  return text;
 }
 
-export function seriesId({ name, labels }: MetricSeries): string {
-  return labels === "" ? name : `${name}{${labels}}`;
+function rowFormatter(name: string, lines: readonly MetricLine[]): (row: MetricRow) => string {
+  const frames = lines.map(({ suffix, label }) => ({
+    alone: label === "" ? `${name}${suffix} ` : `${name}${suffix}{${label}} `,
+    beforeLabels: `${name}${suffix}{`,
+    afterLabels: label === "" ? "} " : `,${label}} `,
+  }));
+  return ({ labels, values }) => {
+    let text = "";
+    let i = 0;
+    for (const { alone, beforeLabels, afterLabels } of frames)
+      text += `${labels === "" ? alone : beforeLabels + labels + afterLabels}${values[i++]}\n`;
+    return text;
+  };
 }
 
 /** Adds labels to every series of a family, before the series' own. */
 export function withLabels(family: MetricFamily, labels: MetricLabels): MetricFamily {
   const first = formatLabels(labels);
-  const series = family.series.map((one) => ({ ...one, labels: joinLabels(first, one.labels) }));
-  return { ...family, series };
+  const rows = Iterator.from(family.rows).map(({ labels: own, values }) => ({
+    labels: joinLabels(first, own),
+    values,
+  }));
+  return { ...family, rows };
 }
 
 function formatLabels(labels: MetricLabels = {}): string {
@@ -99,10 +164,6 @@ function formatLabels(labels: MetricLabels = {}): string {
 
 function joinLabels(first: string, second: string): string {
   return first === "" || second === "" ? first + second : `${first},${second}`;
-}
-
-function seriesOf(name: string, samples: readonly MetricSample[]): MetricSeries[] {
-  return samples.map(({ labels, value }) => ({ name, labels: formatLabels(labels), value }));
 }
 
 /** Formats a bucket bound, writing `1` as `1.0`. Prometheus 3 normalises bounds this way, but older versions do not. */

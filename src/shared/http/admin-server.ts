@@ -1,13 +1,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import {
-  encodeAnswer,
-  encodeLongListInSteps,
-  RESPONSE_PART_BYTES,
-  UNREAD_RESPONSE_TIMEOUT_MS,
-} from "./encoded-answer.ts";
+import { UNREAD_RESPONSE_TIMEOUT_MS } from "./encoded-answer.ts";
 import type { HttpAnswer } from "./http-answer.ts";
 import { createServer } from "./node-http.ts";
+import { sendAnswer } from "./send-answer.ts";
 
 /** The time limit for receiving a request. Admin requests are small, so slower peers only tie up sockets. */
 const REQUEST_TIMEOUT_MS = 5_000;
@@ -43,16 +39,12 @@ export function createAdminServer(
     connectionsCheckingInterval: REQUEST_TIMEOUT_MS,
   };
   const server = createServer(limits, (request, response) => {
-    const send = (ready: HttpAnswer): void => {
-      const { fields, content } = encodeAnswer(ready, request.method === "HEAD");
+    const send = (ready: HttpAnswer): Promise<void> => {
       // When this timeout expires, Node closes the connection. The timeout does not apply to the next request.
       response.setTimeout(unreadMs);
-      endInParts(response.writeHead(ready.status, fields), content);
+      return sendAnswer(response, ready);
     };
-    const answer = answerTo(request, response);
-    Promise.resolve(answer)
-      .then(encodeLongListInSteps)
-      .then(send, () => response.destroy());
+    Promise.resolve(answerTo(request, response)).then(send, () => response.destroy());
   });
   // Node's default error response has no explanation in its body.
   server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
@@ -66,15 +58,4 @@ export function createAdminServer(
   // Node only starts to enforce its timeouts at the `listening` event.
   server.emit("listening");
   return { accept: (socket) => server.emit("connection", socket), close: () => server.close() };
-}
-
-/** Writes a response body in parts, so that the timeout restarts whenever the client has read a part. */
-function endInParts(response: ServerResponse, content: Buffer): void {
-  if (content.length <= RESPONSE_PART_BYTES) {
-    response.end(content.length === 0 ? undefined : content);
-    return;
-  }
-  response.write(content.subarray(0, RESPONSE_PART_BYTES), (error) => {
-    if (!error) endInParts(response, content.subarray(RESPONSE_PART_BYTES));
-  });
 }

@@ -1,6 +1,6 @@
 import { connect } from "node:net";
 import { expect, test } from "vitest";
-import { renderServerMetrics } from "../../../src/apps/control-plane/admin/metrics.ts";
+import { serverMetrics } from "../../../src/apps/control-plane/admin/metrics.ts";
 import { serviceKey } from "../../../src/shared/core/names.ts";
 import { idleAlarmsOf } from "../../support/control-plane/control-plane.ts";
 import { freePort } from "../../support/harness/free-port.ts";
@@ -10,6 +10,7 @@ import { aMeshWithIdentities, closeAfterTest } from "../../support/mesh/joined-m
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { readUntilEnd, startTcpService } from "../../support/proxy/tcp-service.ts";
+import { metricsText } from "../../support/telemetry/metrics-text.ts";
 
 async function findingsOf(plane: Parameters<typeof idleAlarmsOf>[0]) {
   const { findings } = await idleAlarmsOf(plane).diagnose();
@@ -32,7 +33,7 @@ test("findings give an agent's failing health check and closed port, until the a
       "upstream-closed": expect.stringContaining(`127.0.0.1:${local}`),
     }),
   );
-  expect(renderServerMetrics(mesh.plane, mesh.plane.admin.status())).toContain(
+  expect(metricsText(serverMetrics(mesh.plane, mesh.plane.admin.status()))).toContain(
     'weir_service_closed_ports{service="default/db"} 1',
   );
   await agent.stop();

@@ -27,6 +27,7 @@ import { aFakeApiServer, kubernetesErrorReply } from "../../support/kubernetes/f
 import { aPod, aService, aSlice } from "../../support/kubernetes/service-objects.ts";
 import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 import { anInstance } from "../../support/registry/builders.ts";
+import { metricsText } from "../../support/telemetry/metrics-text.ts";
 
 /**
  * Tests the controller with a real control plane and a fake API server. `test:conformance -- kubernetes-services` uses
@@ -155,7 +156,7 @@ test("the Kubernetes controller imports pods and exports other instances, withou
   const text = new MetricsBuilder();
   await waitUntil(() => expect(controller?.whyNotReady()).toEqual([]));
   controller?.writeMetrics(text);
-  expect(text.toString()).toContain('weir_kubernetes_endpoints{direction="import"} 2');
+  expect(metricsText(text.families)).toContain('weir_kubernetes_endpoints{direction="import"} 2');
 
   kubernetes.put(ENDPOINT_SLICE, aSlice("shop-a", "p1! p2 p3"));
   await api.registry.drain({ lease: lease("vm"), deadlineMs: 0 });

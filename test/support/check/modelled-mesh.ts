@@ -1,4 +1,5 @@
 /** Sends modelled requests through a call graph, and reports them to a real control plane on a fake clock. */
+
 import { onTestFinished } from "vitest";
 import type { Finding } from "../../../src/api/finding.ts";
 import { alarmPages } from "../../../src/apps/control-plane/alarms/alarm-views.ts";
@@ -16,6 +17,7 @@ import { RequestRows } from "../../../src/telemetry/core/request-rows.ts";
 import { EMPTY_OUTBOUND, type PacketCounts } from "../../../src/telemetry/core/traffic-report.ts";
 import { aControlPlane, aRegisterInput, quietLog } from "../control-plane/control-plane.ts";
 import { FakeClock } from "../determinism/fake-clock.ts";
+import { metricsText } from "../telemetry/metrics-text.ts";
 
 export const SERVER_ERROR: RequestResult = { outcome: "server_error", cause: "500" };
 
@@ -121,7 +123,7 @@ export class ModelledMesh {
   }
 
   metrics(): string {
-    return alarmPages(this.monitor).metrics();
+    return metricsText(alarmPages(this.monitor).metrics());
   }
 
   /** Returns the errors and warnings. */

@@ -71,7 +71,7 @@ function labelsIn(start: readonly ts.Node[]): string[] {
 function metricsAt(node: ts.Node, prefix: string): DeclaredMetric[] {
   const isRow = ts.isArrayLiteralExpression(node);
   if (!isRow && !ts.isCallExpression(node)) return [];
-  const [first, second] = isRow ? node.elements : node.arguments;
+  const [first, second, third] = isRow ? node.elements : node.arguments;
   const name =
     first
       ?.getText()
@@ -79,10 +79,12 @@ function metricsAt(node: ts.Node, prefix: string): DeclaredMetric[] {
       .replace(/\$\{prefix\}/, prefix) ?? "";
   if (second === undefined || !NAME.test(name)) return [];
   const writer = isRow ? ts.findAncestor(node, ts.isBlock) : node;
-  const type = /\b(counter|gauge|histogram)\(/.exec(writer?.getText() ?? "")?.[1];
+  const type = /\b(counter|gauge|histogram)(?:By)?\(/.exec(writer?.getText() ?? "")?.[1];
   const help = [...reachedFrom([second])].find(ts.isStringLiteral)?.text;
   if (writer === undefined || type === undefined || help === undefined) return [];
-  return [{ name, type, labels: labelsIn([writer]), help }];
+  // The third argument of `counterBy` names one more label.
+  const split = !isRow && third !== undefined && ts.isStringLiteral(third) ? [third.text] : [];
+  return [{ name, type, labels: [...labelsIn([writer]), ...split].sort(), help }];
 }
 
 /** The metric files that several programs share, keyed by the function that writes their metrics. */

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { agentMetricsOf } from "../../../../test/support/client/agent-metrics.ts";
 import {
   aSnapshot,
   ENDPOINT_A,
@@ -6,43 +7,27 @@ import {
   TEST_EPOCH,
 } from "../../../../test/support/client/endpoint-updates.ts";
 import { startOrdersWatch, upstreamOf } from "../../../../test/support/client/watching.ts";
+import { metricsText } from "../../../../test/support/telemetry/metrics-text.ts";
 import { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
-import { formatMetrics } from "../../../shared/core/metrics-text.ts";
-import { agentMetrics } from "./metrics.ts";
 import { adminPages } from "./pages.ts";
 
 test("the admin port shows which endpoints this agent cannot connect to, and why", () => {
-  const { table, clock, watch } = startOrdersWatch();
+  const watching = startOrdersWatch();
+  const { table, clock, watch } = watching;
   table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), TEST_EPOCH);
   const upstream = upstreamOf(table);
   const load = [...upstream.loads].find(({ endpoint }) => endpoint.id === "b");
   if (load === undefined) throw new Error("b is missing");
   upstream.health.refused(load, "no connection within 250 ms", clock.nowMs());
   clock.advance(700);
-  const metrics = agentMetrics({
-    version: "test",
-    nowMs: clock.nowMs(),
-    watch: watch.state,
-    lastHeardAtMs: undefined,
-    ...table.measured(),
-    inFlight: 0,
-    process: {
-      residentBytes: 0,
-      cpuSeconds: 0,
-      uptimeSeconds: 0,
-      openFiles: 0,
-      openFilesLimit: 0,
-      admission: {},
-      isOverloaded: false,
-    },
-  });
+  const metrics = metricsText(agentMetricsOf(watching));
   const pages = adminPages({
     backupMovesOf: () => [],
     agentId: () => "a1",
     version: "test",
     config: () => ({}),
     whyNotReady: () => [],
-    metrics: () => metrics,
+    metrics: () => expect.unreachable(),
     services: () => table.entries(),
     traffic: () => expect.unreachable(),
     instances: () => [],
@@ -66,10 +51,6 @@ test("the admin port shows which endpoints this agent cannot connect to, and why
       },
     ],
   });
-  expect(formatMetrics(metrics)).toContain(
-    'weir_agent_ejected_endpoints{service="default/orders"} 1',
-  );
-  expect(formatMetrics(metrics)).toContain(
-    'weir_agent_ejections_total{service="default/orders"} 1',
-  );
+  expect(metrics).toContain('weir_agent_ejected_endpoints{service="default/orders"} 1');
+  expect(metrics).toContain('weir_agent_ejections_total{service="default/orders"} 1');
 });

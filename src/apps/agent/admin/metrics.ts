@@ -6,11 +6,18 @@ import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import type { AdmissionStats } from "../../../shared/core/admission-queue.ts";
 import {
   type MetricFamily,
+  type MetricLabels,
   type MetricSample,
   MetricsBuilder,
+  type SplitSample,
 } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
-import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../shared/core/request-outcome.ts";
+import {
+  emptyOutcomeCounts,
+  type OutcomeCounts,
+  REQUEST_OUTCOMES,
+  type RequestOutcome,
+} from "../../../shared/core/request-outcome.ts";
 import { splitSoftwareVersion } from "../../../shared/core/software-version.ts";
 import type { DropKind } from "../../../shared/log/drop-counter.ts";
 import { lostLines } from "../../../shared/log/lost-lines.ts";
@@ -38,6 +45,8 @@ export interface MetricsInput {
   /** The monotonic time of the last control plane message; `undefined` before the first message. */
   readonly lastHeardAtMs: number | undefined;
   readonly services: readonly ServiceEntry[];
+  /** The services that have counters. The others have only gauges. */
+  readonly counted: readonly ServiceEntry[];
   readonly unknownNames: UnknownNameCounts;
   /** The request outcome counts of each inbound port. */
   readonly served?: Iterable<readonly [ServiceKey, OutcomeCounts]>;
@@ -60,15 +69,9 @@ const BOUNDS_SECONDS = LATENCY_BOUNDS_MS.map((ms) => ms / 1_000);
 /** The one service label of all names that belong to no service, because callers can make up any number of them. */
 const UNKNOWN_NAMES_LABEL = "(unknown)";
 
-const CODE_CLASSES = [
-  ["success", (stats: AttemptStats) => stats.succeeded],
-  ["failure", (stats: AttemptStats) => stats.failed],
-  ["cancelled", (stats: AttemptStats) => stats.cancelled],
-] as const;
-
 export function agentMetrics(input: MetricsInput): MetricFamily[] {
   const text = new MetricsBuilder();
-  const { services } = input;
+  const { services, counted } = input;
   // Clears expired ejections, which would otherwise remain while there is no traffic.
   for (const { upstream } of services) upstream.health.review(input.nowMs);
   text.gauge("weir_agent_build_info", "Always 1; the version is a label.", [
@@ -76,20 +79,17 @@ export function agentMetrics(input: MetricsInput): MetricFamily[] {
   ]);
   controlPlane(text, input);
   outcomes(text, input);
-  attempts(text, services);
-  const routes = services.flatMap(({ key, upstream }) =>
-    Array.from(upstream.stats.routes.all(), (counts) => [key, counts] as const),
+  attempts(text, counted);
+  writeRouteMetrics(text, "weir_agent_route", counted, ({ upstream }) => [
+    ...upstream.stats.routes.all(),
+  ]);
+  writeConnectionMetrics(text, "weir_agent", counted, ({ upstream }) =>
+    upstream.stats.connections?.read(),
   );
-  writeRouteMetrics(text, "weir_agent_route", routes);
-  writeConnectionMetrics(
-    text,
-    "weir_agent",
-    services.map(({ key, upstream }) => [key, upstream.stats.connections?.read()]),
-  );
-  counters(text, services);
+  counters(text, counted);
   unavailable(text, input);
   endpoints(text, services);
-  limited(text, services);
+  limited(text, counted);
   admission(text, input.process);
   drops(text, input);
   outside(text, input);
@@ -150,7 +150,7 @@ function controlPlane(text: MetricsBuilder, input: MetricsInput): void {
   text.gauge(
     "weir_agent_held_endpoints",
     "Endpoints that the agent retains or ignores, because the control plane's instance list may be incomplete or outdated.",
-    services.map(({ key, set }) => ({ labels: { service: key }, value: set.heldCount })),
+    services.values().map(({ key, set }) => ({ labels: { service: key }, value: set.heldCount })),
   );
 }
 
@@ -181,58 +181,58 @@ function outside(text: MetricsBuilder, { outsideHosts = [] }: MetricsInput): voi
 
 function outcomes(
   text: MetricsBuilder,
-  { services, unknownNames, served = [] }: MetricsInput,
+  { counted, unknownNames, served = [] }: MetricsInput,
 ): void {
-  const samples = (service: string, direction: string, all: readonly OutcomeCounts[]) =>
-    REQUEST_OUTCOMES.map((outcome) => ({
-      labels: { service, direction, outcome },
-      value: all.reduce((sum, counts) => sum + counts[outcome], 0),
-    }));
-  const sent = services.flatMap(({ key, upstream }) =>
-    samples(key, "outbound", [upstream.stats.requests.totals]),
-  );
-  const unknown = samples(UNKNOWN_NAMES_LABEL, "outbound", [unknownNames.outcomes]);
-  const received = [...Map.groupBy(served, ([service]) => service)].flatMap(([service, ports]) =>
-    samples(
-      service,
-      "inbound",
-      ports.map(([, counts]) => counts),
-    ),
-  );
+  const sample = (service: string, direction: string, counts: OutcomeCounts) => ({
+    labels: { service, direction },
+    counts,
+  });
+  const received = new Map<ServiceKey, OutcomeCounts>();
+  for (const [service, ofPort] of served) {
+    const sum = received.getOrInsertComputed(service, emptyOutcomeCounts);
+    for (const outcome of REQUEST_OUTCOMES) sum[outcome] += ofPort[outcome];
+  }
+  function* samples(): Generator<SplitSample<RequestOutcome>> {
+    for (const { key, upstream } of counted)
+      yield sample(key, "outbound", upstream.stats.requests.totals);
+    yield sample(UNKNOWN_NAMES_LABEL, "outbound", unknownNames.outcomes);
+    for (const [service, counts] of received) yield sample(service, "inbound", counts);
+  }
   const help =
     "Requests by service, direction and outcome. Each request counts once, regardless of retries. Names that belong to no service count as the service (unknown).";
-  text.counter("weir_agent_outcomes_total", help, [...sent, ...unknown, ...received]);
+  text.counterBy("weir_agent_outcomes_total", help, "outcome", REQUEST_OUTCOMES, samples());
 }
 
 function attempts(text: MetricsBuilder, services: readonly ServiceEntry[]): void {
-  text.counter(
+  function* byEndpoint(): Generator<{ labels: MetricLabels; stats: AttemptStats }> {
+    for (const { key, upstream } of services)
+      for (const load of [...upstream.loads])
+        yield {
+          labels: { service: key, endpoint: load.endpoint.id },
+          stats: upstream.stats.of(load),
+        };
+  }
+  text.counterBy(
     "weir_agent_requests_total",
     "Request attempts by service, endpoint and outcome. Failures include 5xx responses, connection errors and timeouts.",
-    services.flatMap(({ key, upstream }) =>
-      Array.from(upstream.loads).flatMap((load) => {
-        const stats = upstream.stats.of(load);
-        return CODE_CLASSES.map(([code_class, count]) => ({
-          labels: { service: key, endpoint: load.endpoint.id, code_class },
-          value: count(stats),
-        }));
-      }),
-    ),
+    "code_class",
+    ["success", "failure", "cancelled"],
+    byEndpoint().map(({ labels, stats }) => ({
+      labels,
+      counts: { success: stats.succeeded, failure: stats.failed, cancelled: stats.cancelled },
+    })),
   );
+  // This family follows the ended attempts, so that a page never shows more attempts ended than started.
   text.counter(
     "weir_agent_endpoint_attempts_total",
     "Request attempts started, including retries, by service and endpoint.",
-    services.flatMap(({ key, upstream }) =>
-      Array.from(upstream.loads).map((load) => ({
-        labels: { service: key, endpoint: load.endpoint.id },
-        value: upstream.stats.of(load).begun,
-      })),
-    ),
+    byEndpoint().map(({ labels, stats }) => ({ labels, value: stats.begun })),
   );
   text.histogram(
     "weir_agent_request_duration_seconds",
     "Duration of request attempts, excluding cancelled attempts. For HTTP/1.1, the duration includes the whole response body or WebSocket connection.",
     BOUNDS_SECONDS,
-    services.map(({ key, upstream }) => {
+    services.values().map(({ key, upstream }) => {
       const { latency, latencySumMs } = upstream.stats;
       return {
         labels: { service: key },
@@ -247,7 +247,7 @@ function limited(text: MetricsBuilder, services: readonly ServiceEntry[]): void 
   text.counter(
     "weir_agent_limited_total",
     "Requests rejected by a service's Limits resource. The limit label is the name of the rate limit, or (concurrency).",
-    services.flatMap(({ key: service, upstream: { limits } }) => {
+    services.values().flatMap(({ key: service, upstream: { limits } }) => {
       const rates = (limits?.rates ?? []).map(({ limiter }) => ({
         labels: { service, limit: limiter.spec.name },
         value: limiter.refusedCount,
@@ -269,7 +269,7 @@ function counters(text: MetricsBuilder, services: readonly ServiceEntry[]): void
     ["weir_agent_ejections_total", "Endpoint ejections caused by failures.", "ejections"],
   ] as const;
   for (const [name, help, field] of families) {
-    const samples = services.map(({ key, upstream }) => ({
+    const samples = services.values().map(({ key, upstream }) => ({
       labels: { service: key },
       value: upstream.stats[field],
     }));
@@ -277,17 +277,16 @@ function counters(text: MetricsBuilder, services: readonly ServiceEntry[]): void
   }
 }
 
-function unavailable(text: MetricsBuilder, { services, unknownNames }: MetricsInput): void {
+function unavailable(text: MetricsBuilder, { counted, unknownNames }: MetricsInput): void {
+  function* samples(): Generator<MetricSample> {
+    for (const { key, upstream } of counted)
+      yield { labels: { service: key }, value: upstream.stats.unavailable };
+    yield { labels: { service: UNKNOWN_NAMES_LABEL }, value: unknownNames.unavailable };
+  }
   text.counter(
     "weir_agent_unavailable_total",
     "Requests for which no endpoint was available. Names that belong to no service count as the service (unknown).",
-    [
-      ...services.map(({ key, upstream }) => ({
-        labels: { service: key },
-        value: upstream.stats.unavailable,
-      })),
-      { labels: { service: UNKNOWN_NAMES_LABEL }, value: unknownNames.unavailable },
-    ],
+    samples(),
   );
 }
 
@@ -295,7 +294,7 @@ function endpoints(text: MetricsBuilder, services: readonly ServiceEntry[]): voi
   text.gauge(
     "weir_agent_endpoints",
     "Endpoints known, by service.",
-    services.map(({ key, upstream }) => ({
+    services.values().map(({ key, upstream }) => ({
       labels: { service: key },
       value: upstream.endpointCount,
     })),
@@ -303,7 +302,7 @@ function endpoints(text: MetricsBuilder, services: readonly ServiceEntry[]): voi
   text.gauge(
     "weir_agent_candidates",
     "Endpoints currently eligible for load balancing, by service.",
-    services.map(({ key, upstream }) => ({
+    services.values().map(({ key, upstream }) => ({
       labels: { service: key },
       value: upstream.candidates.length,
     })),
@@ -311,7 +310,9 @@ function endpoints(text: MetricsBuilder, services: readonly ServiceEntry[]): voi
   text.gauge(
     "weir_agent_ejected_endpoints",
     "Endpoints currently ejected from load balancing because of failures, by service.",
-    services.map((entry) => ({ labels: { service: entry.key }, value: ejectedCount(entry) })),
+    services
+      .values()
+      .map((entry) => ({ labels: { service: entry.key }, value: ejectedCount(entry) })),
   );
 }
 

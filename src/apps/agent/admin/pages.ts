@@ -8,16 +8,13 @@ import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
 import { explainForbidden } from "../../../proxy/upstream/why-empty.ts";
 import { formatAddress } from "../../../shared/core/instance.ts";
-import {
-  formatMetrics,
-  METRICS_CONTENT_TYPE,
-  type MetricFamily,
-} from "../../../shared/core/metrics-text.ts";
+import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import { splitServiceKey } from "../../../shared/core/names.ts";
 import { readinessText } from "../../../shared/core/readiness-check.ts";
 import { splitSoftwareVersion } from "../../../shared/core/software-version.ts";
 import type { AdminRequest, SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
+import { metricsPage } from "../../../shared/http/metrics-page.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { describeEjection, explainPage } from "./explain-page.ts";
 import { requireKnownService } from "./known-service.ts";
@@ -73,10 +70,6 @@ export function adminPages(input: AdminPagesInput): SyncAdminRoutes {
     "/version": () =>
       json({ name: "weir agent", id: input.agentId(), ...splitSoftwareVersion(input.version) }),
   };
-}
-
-export function metricsPage(families: readonly MetricFamily[]): HttpAnswer {
-  return { status: 200, contentType: METRICS_CONTENT_TYPE, body: formatMetrics(families) };
 }
 
 function readiness(input: AdminPagesInput, isVerbose: boolean): HttpAnswer {

@@ -5,14 +5,18 @@ import {
   withLabels,
 } from "../../../shared/core/metrics-text.ts";
 import { splitSoftwareVersion } from "../../../shared/core/software-version.ts";
-import type { SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
+import type { AdminRoutes, SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
-import { mergeMetrics } from "../admin/merged-metrics.ts";
-import { metricsPage } from "../admin/pages.ts";
+import { metricsPage } from "../../../shared/http/metrics-page.ts";
+import { EventLoopPacer } from "../../../shared/timing/in-slices.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import type { OpenedProgram, ProgramState } from "./programs.ts";
 
 const OF_PROGRAMS = ["/endpoints", "/explain", "/instances", "/resources", "/tap", "/traffic"];
+
+/** The costs of describing a program's metrics, relative to a typical item of `EventLoopPacer`. */
+const PROGRAM_COST = 50;
+const SERVICE_COST = 0.05;
 
 export interface ProgramSummary extends Pick<ProgramState, "config" | "problem"> {
   readonly running: OpenedProgram | undefined;
@@ -39,7 +43,7 @@ export interface ProgramView {
 }
 
 /** The admin pages that cover all programs. Each program serves its own pages on its own admin port. */
-export function machinePages(input: MachinePagesInput): SyncAdminRoutes {
+export function machinePages(input: MachinePagesInput): AdminRoutes {
   const { version, config, programs } = input;
   const check =
     (word: string, whyNot: (proxy: MeshProxy) => readonly string[]): SyncAdminRoutes[string] =>
@@ -71,7 +75,7 @@ export function machinePages(input: MachinePagesInput): SyncAdminRoutes {
     "/ready": ready,
     "/readyz": ready,
     "/serving": check("serving", (proxy) => [...proxy.whyNotReady(), ...proxy.whyNotServing()]),
-    "/metrics": () => metricsPage(metricsOf(programs(), input.isFileInForce())),
+    "/metrics": async () => metricsPage(await metricsOf(programs(), input.isFileInForce())),
     "/programs": () => ({ status: 200, body: { programs: programs().map(programView) } }),
     "/config": () => ({ status: 200, body: config() }),
     "/version": () => ({
@@ -96,7 +100,10 @@ export function programView({ config, running, problem, notApplied }: ProgramSum
   };
 }
 
-function metricsOf(programs: readonly ProgramSummary[], isFileInForce: boolean): MetricFamily[] {
+async function metricsOf(
+  programs: readonly ProgramSummary[],
+  isFileInForce: boolean,
+): Promise<MetricFamily[]> {
   const own = new MetricsBuilder();
   own.gauge(
     "weir_agent_programs_reload_applied",
@@ -111,15 +118,20 @@ function metricsOf(programs: readonly ProgramSummary[], isFileInForce: boolean):
       value: running ? 1 : 0,
     })),
   );
-  const sources = programs.flatMap(({ config: { program }, running }) =>
-    running ? [{ program, families: running.application.proxy.metrics() }] : [],
+  const proxies = programs.flatMap(({ config: { program }, running }) =>
+    running ? [{ program, proxy: running.application.proxy }] : [],
+  );
+  const sources = await new EventLoopPacer().map(
+    proxies,
+    ({ program, proxy }) => ({ program, families: proxy.metrics() }),
+    ({ proxy }) => PROGRAM_COST + proxy.plane.table.size * SERVICE_COST,
   );
   const isOfProcess = ({ name }: MetricFamily): boolean =>
     /^process_|_admission_|_log_lines_|_overloaded$/.test(name);
-  const labelled = sources.map(({ program, families }) =>
+  const labelled = sources.flatMap(({ program, families }) =>
     families
       .filter((family) => !isOfProcess(family))
       .map((family) => withLabels(family, { program })),
   );
-  return mergeMetrics([own.families, ...labelled, sources[0]?.families.filter(isOfProcess) ?? []]);
+  return [...own.families, ...labelled, ...(sources[0]?.families.filter(isOfProcess) ?? [])];
 }

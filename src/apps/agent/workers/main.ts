@@ -28,6 +28,7 @@ import { MeshProxy } from "../runtime/mesh-proxy.ts";
 import type { ProxyConfig, ProxyPlan } from "../runtime/settings.ts";
 import { TapForwarder } from "./forwarded-tap.ts";
 import type { ToPrimary, ToWorker, WorkerQuery, WorkerResponses } from "./messages.ts";
+import { takeSnapshot } from "./metrics-snapshot.ts";
 import { PrimaryLink } from "./primary-link.ts";
 import { ProcessPermits } from "./process-permits.ts";
 import { callerServicesOf, type WorkerSettings, workerPlanOf } from "./settings.ts";
@@ -167,7 +168,7 @@ async function start({
   const answers: {
     [Asked in WorkerQuery]: () => WorkerResponses[Asked] | Promise<WorkerResponses[Asked]>;
   } = {
-    metrics: () => proxy.metrics(),
+    metrics: () => takeSnapshot(proxy.metrics()),
     traffic: () => proxy.traffic(),
     reloaded: () => applied.then(() => true),
   };

@@ -1,23 +1,27 @@
 import type { AccessRecord } from "../../../proxy/telemetry/access-record.ts";
-import { type MetricFamily, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
+import { MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
+import { metricsPage } from "../../../shared/http/metrics-page.ts";
+import { CoalescingRunner } from "../../../shared/timing/coalescing-runner.ts";
 import { sumOutsideHosts } from "../../../telemetry/core/outside-host-counts.ts";
 import { addToKnownCounters } from "../../../telemetry/core/tap/counter-sums.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { requireKnownService } from "../admin/known-service.ts";
-import { mergeMetrics } from "../admin/merged-metrics.ts";
-import { metricsPage } from "../admin/pages.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
+import { mergeMetrics } from "./merged-metrics.ts";
 import type { ToPrimary, WorkerProcess } from "./messages.ts";
+import { familyOfSnapshot, type MetricsSnapshot, takeSnapshot } from "./metrics-snapshot.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 
 /** The admin pages whose counters are merged across all processes of an agent. */
 export class MergedAdminPages<Settings> {
   readonly #proxy: MeshProxy;
   readonly #pool: () => WorkerPool<Settings> | undefined;
-  readonly #lastMetrics = new Map<WorkerProcess<Settings>, readonly MetricFamily[]>();
-  /** The metrics of exited workers, as of their last scrape. */
-  #ended: readonly MetricFamily[] = [];
+  readonly #lastMetrics = new Map<WorkerProcess<Settings>, MetricsSnapshot>();
+  /** The metrics of exited workers, as of their last scrape. The next scrape sums them up. */
+  readonly #ended: MetricsSnapshot[] = [];
+  /** Concurrent scrapes share a run, which limits the memory, and counts each exited worker once. */
+  readonly #scrapes = new CoalescingRunner<void, MetricsSnapshot>(() => this.#metrics());
 
   constructor(proxy: MeshProxy, pool: () => WorkerPool<Settings> | undefined) {
     this.#proxy = proxy;
@@ -28,7 +32,7 @@ export class MergedAdminPages<Settings> {
     const own = this.#proxy.pages();
     return {
       ...own,
-      "/metrics": async () => metricsPage(await this.#metrics()),
+      "/metrics": async () => metricsPage((await this.#scrapes.run()).map(familyOfSnapshot)),
       "/traffic": async ({ query }) => {
         const name = query.get("service");
         const only =
@@ -62,15 +66,15 @@ export class MergedAdminPages<Settings> {
       for (const one of message.records) this.#proxy.tap.record(one as AccessRecord);
     if (message !== undefined) return;
     const last = this.#lastMetrics.get(worker);
-    if (last !== undefined) this.#ended = mergeMetrics([last], this.#ended);
+    if (last !== undefined) this.#ended.push(last);
     this.#lastMetrics.delete(worker);
   }
 
-  async #metrics(): Promise<MetricFamily[]> {
+  async #metrics(): Promise<MetricsSnapshot> {
     const pool = this.#pool();
-    const theirs =
-      (await pool?.ask("metrics")) ?? new Map<WorkerProcess<Settings>, readonly MetricFamily[]>();
-    for (const [worker, metrics] of theirs) this.#lastMetrics.set(worker, metrics);
+    // A worker may have exited since it answered. Its previous metrics are then among the ended ones.
+    for (const [worker, metrics] of (await pool?.ask("metrics")) ?? [])
+      if (pool?.listening.has(worker)) this.#lastMetrics.set(worker, metrics);
     const own = new MetricsBuilder();
     own.gauge(
       "weir_agent_workers",
@@ -82,6 +86,13 @@ export class MergedAdminPages<Settings> {
       "Worker processes that exited and were replaced.",
       [{ value: pool?.restartCount ?? 0 }],
     );
-    return mergeMetrics([this.#proxy.metrics(), own.families, ...theirs.values()], this.#ended);
+    const primary = await takeSnapshot([...this.#proxy.metrics(), ...own.families]);
+    const endedCount = this.#ended.length;
+    const { all, ended } = await mergeMetrics(
+      [primary, ...this.#lastMetrics.values()],
+      this.#ended,
+    );
+    this.#ended.splice(0, endedCount, ended);
+    return all;
   }
 }

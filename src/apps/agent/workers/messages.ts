@@ -4,7 +4,6 @@ import type { AcmeCertificateState } from "../../../proxy/gateway.ts";
 import type { LimitShare } from "../../../routing/core/limits/limit-spec.ts";
 import type { BackupMoveReport } from "../../../shared/core/backup-move.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
-import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { FailoverReport } from "../../../shared/core/status-report.ts";
 import type { ClusterTrust } from "../../../shared/core/trust.ts";
@@ -12,6 +11,7 @@ import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counte
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import type { PermitNotice, PermitRequest } from "./core/permit-ledger.ts";
 import type { ProcessDemand } from "./core/process-shares.ts";
+import type { MetricsSnapshot } from "./metrics-snapshot.ts";
 
 /** An update to a service's routing state, relative to the last update sent to this worker. */
 export interface ServiceChange {
@@ -36,7 +36,7 @@ export interface WorkerCredentials {
 }
 
 export interface WorkerResponses {
-  readonly metrics: readonly MetricFamily[];
+  readonly metrics: MetricsSnapshot;
   readonly traffic: TrafficCounters;
   /** The worker answers this query after applying all earlier `reload` messages. */
   readonly reloaded: true;

@@ -6,10 +6,11 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
+import { metricsText } from "../../../../test/support/telemetry/metrics-text.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import type { ControlPlane } from "../start.ts";
 import { createProbeRoutes } from "./admin-pages.ts";
-import { renderServerMetrics } from "./metrics.ts";
+import { serverMetrics } from "./metrics.ts";
 
 /** Returns a function that requests probe pages. The pages are created once, because readiness is stateful. */
 function pagesOf(plane: ControlPlane, isDraining = () => false) {
@@ -65,7 +66,7 @@ test("server metrics include agent states, acknowledgement times and the cluster
   await pair.pass(3_500);
   const agent = new TestAgent(two, "agent-1").watch();
   await pair.pass(50);
-  const metrics = (): string => renderServerMetrics(two, two.admin.status());
+  const metrics = (): string => metricsText(serverMetrics(two, two.admin.status()));
   expect(metrics()).toContain('weir_agents{state="stale"} 1\n');
   agent.ack();
   expect(metrics()).toContain('weir_watch_ack_seconds_bucket{le="0.025"} 0\n');
@@ -91,7 +92,7 @@ test("server metrics include agent states, acknowledgement times and the cluster
 
 test("a standalone server has no cluster metrics", () => {
   const plane = aControlPlane(new FakeClock());
-  const text = renderServerMetrics(plane, plane.admin.status());
+  const text = metricsText(serverMetrics(plane, plane.admin.status()));
   expect(text).toContain("weir_registry_services 0\n");
   expect(text).not.toContain("weir_cluster");
   expect(text).not.toContain("weir_bus");

@@ -5,7 +5,7 @@ import type { AdminService, RegistryService } from "../../../api/registry-servic
 import { isExternal, summarizeExternal } from "../../../discovery/core/external-view.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import { ALL_ITEMS_PAGE } from "../../../registry/page.ts";
-import { METRICS_CONTENT_TYPE } from "../../../shared/core/metrics-text.ts";
+import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import { splitServiceKey } from "../../../shared/core/names.ts";
 import { readinessText } from "../../../shared/core/readiness-check.ts";
 import { splitImportKey } from "../../../shared/core/regions.ts";
@@ -16,6 +16,7 @@ import type {
   SyncAdminRoutes,
 } from "../../../shared/http/admin-http.ts";
 import { serviceFromQuery } from "../../../shared/http/admin-http.ts";
+import { metricsPage } from "../../../shared/http/metrics-page.ts";
 import { LongPollLimiter } from "../long-poll-limiter.ts";
 import { countStates, findImportProblems, listImports } from "../regions/import-listing.ts";
 import type { RegionReads } from "../regions/region-reads.ts";
@@ -29,7 +30,7 @@ import { endpointsPage } from "./endpoints-page.ts";
 import { findingsPage } from "./findings-page.ts";
 import { instancesPage, searchPage } from "./instance-pages.ts";
 import type { MeshFactsSource } from "./mesh-facts.ts";
-import { renderServerMetrics, type ServerMetricsSource } from "./metrics.ts";
+import { type ServerMetricsSource, serverMetrics } from "./metrics.ts";
 import { policyPage } from "./policy-page.ts";
 import {
   createScrapeTargetIndex,
@@ -101,7 +102,11 @@ interface PageParts extends MeshFactsSource {
 /** The admin port's read-only routes. Each route checks the caller's rights. */
 export function adminPages(
   plane: PageParts & ServerMetricsSource,
-  alarms: { metrics(): string; page(): AdminPages["alarms"]; diagnose(): Promise<Diagnosis> },
+  alarms: {
+    metrics(): readonly MetricFamily[];
+    page(): AdminPages["alarms"];
+    diagnose(): Promise<Diagnosis>;
+  },
 ): AdminRoutes {
   const { registry, admin, policies } = plane.access;
   const waiting = new LongPollLimiter(MAX_WAITING);
@@ -115,11 +120,8 @@ export function adminPages(
         caller: caller.name,
       } satisfies AdminPages["status"],
     }),
-    "/metrics": ({ caller }) => ({
-      status: 200,
-      body: renderServerMetrics(plane, admin.status(caller)) + alarms.metrics(),
-      contentType: METRICS_CONTENT_TYPE,
-    }),
+    "/metrics": ({ caller }) =>
+      metricsPage([...serverMetrics(plane, admin.status(caller)), ...alarms.metrics()]),
     "/services": ({ caller }) => ({
       status: 200,
       body: registry.listServices(caller, "", ALL_ITEMS_PAGE).items.map((service) => ({

@@ -6,8 +6,9 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
+import { metricsText } from "../../../../test/support/telemetry/metrics-text.ts";
 import type { ControlPlane } from "../start.ts";
-import { renderServerMetrics } from "./metrics.ts";
+import { serverMetrics } from "./metrics.ts";
 
 let clock: FakeClock;
 let plane: ControlPlane;
@@ -19,7 +20,7 @@ beforeEach(() => {
 
 /** The samples of one metric, without its name. */
 function samples(name: string): string[] {
-  return renderServerMetrics(plane, plane.admin.status())
+  return metricsText(serverMetrics(plane, plane.admin.status()))
     .split("\n")
     .filter((line) => line.startsWith(name))
     .map((line) => line.slice(name.length).trim());

@@ -10,7 +10,7 @@ import {
   type RuleViolation,
 } from "../../../diagnosis/rule.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
-import { EventLoopPacer } from "../reads/event-loop-pacer.ts";
+import { EventLoopPacer } from "../../../shared/timing/in-slices.ts";
 import type { ReplicaFacts } from "./mesh-facts.ts";
 
 /** How long the page's findings are cached, because computing them reads every instance. */

@@ -5,12 +5,13 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
-import { renderServerMetrics } from "./metrics.ts";
+import { metricsText } from "../../../../test/support/telemetry/metrics-text.ts";
+import { serverMetrics } from "./metrics.ts";
 
 test("instance metrics count by service and state, and show 0 healthy for a service without instances", async () => {
   const plane = aControlPlane(new FakeClock());
   const samples = (name: string) =>
-    renderServerMetrics(plane, plane.admin.status())
+    metricsText(serverMetrics(plane, plane.admin.status()))
       .split("\n")
       .filter((line) => line.startsWith(`${name}{`))
       .map((line) => line.slice(name.length));

@@ -5,7 +5,7 @@ import { ALL_ITEMS_PAGE } from "../../../registry/page.ts";
 import { formatAddress, type Instance, NO_METADATA } from "../../../shared/core/instance.ts";
 import { type AdminRequest, serviceFromQuery } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
-import { EventLoopPacer } from "../reads/event-loop-pacer.ts";
+import { EventLoopPacer } from "../../../shared/timing/in-slices.ts";
 import type { Guard } from "../rights/guard.ts";
 import { explainUnusedInstances } from "../routes/unused-instances.ts";
 import type { MeshFactsSource } from "./mesh-facts.ts";

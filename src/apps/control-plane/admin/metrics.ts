@@ -3,7 +3,11 @@ import { isExternal } from "../../../discovery/core/external-view.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
 import { ACK_BUCKET_BOUNDS_MS } from "../../../discovery/watch/ack-times.ts";
 import type { WatchSessions } from "../../../discovery/watch/watch-sessions.ts";
-import { type MetricSample, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
+import {
+  type MetricFamily,
+  type MetricSample,
+  MetricsBuilder,
+} from "../../../shared/core/metrics-text.ts";
 import { splitSoftwareVersion } from "../../../shared/core/software-version.ts";
 import type { ReplicaDropCounter } from "../../../shared/log/drop-counter.ts";
 import { lostLines } from "../../../shared/log/lost-lines.ts";
@@ -36,7 +40,7 @@ export interface ServerMetricsSource extends RegionOverviewSource {
   readonly traffic: Pick<MeshTraffic, "store" | "clock">;
 }
 
-export function renderServerMetrics(
+export function serverMetrics(
   {
     discovery,
     replica,
@@ -50,7 +54,7 @@ export function renderServerMetrics(
     features,
   }: ServerMetricsSource,
   status: ServerStatus,
-): string {
+): MetricFamily[] {
   const text = new MetricsBuilder();
   const resources = admin.resources();
   text.gauge("weir_build_info", "The running version.", [
@@ -108,12 +112,12 @@ export function renderServerMetrics(
     one(broken),
   );
   writeRequestMetrics(text, traffic.store);
-  writeTrafficMetrics(text, traffic.store, traffic.clock.nowMs());
+  writeTrafficMetrics(text, traffic.store, traffic.clock);
   writeCounterMetrics(text, admin.counts());
   resourceMetrics(text, resources);
   const cluster = admin.cluster();
   if (cluster !== undefined) writeClusterMetrics(text, cluster);
-  return text.toString();
+  return text.families;
 }
 
 function requestsOf(xds: XdsSessions): MetricSample[] {

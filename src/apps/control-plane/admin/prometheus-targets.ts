@@ -5,8 +5,8 @@ import { ACCESS_KIND, readAccessSpec } from "../../../identity/core/access-rules
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { joinHostPort } from "../../../shared/core/host-port.ts";
 import { speaksMeshTls } from "../../../shared/core/mesh-tls.ts";
+import { EventLoopPacer } from "../../../shared/timing/in-slices.ts";
 import { EndpointIndex, type ServiceEndpointEntry } from "../reads/endpoint-index.ts";
-import { EventLoopPacer } from "../reads/event-loop-pacer.ts";
 
 /** A group of Prometheus' `http_sd_configs`. Source: prometheus.io/docs/prometheus/latest/http_sd. */
 interface TargetGroup {

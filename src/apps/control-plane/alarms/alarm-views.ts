@@ -2,7 +2,7 @@ import type { AdminPages } from "../../../api/admin-pages.ts";
 import type { AlarmReport } from "../../../api/alarms.ts";
 import type { Diagnosis, DiagnosisQuestion } from "../../../api/finding.ts";
 import { isServiceAlarm, PROBLEM_ENDED } from "../../../diagnosis/rule.ts";
-import { MetricsBuilder } from "../../../shared/core/metrics-text.ts";
+import { type MetricFamily, MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import { DEFAULT_NAMESPACE, isName } from "../../../shared/core/names.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
 import type { ChannelNotifier } from "./channel-notifier.ts";
@@ -17,7 +17,7 @@ export interface AlarmsReadModel {
   diagnose(question?: DiagnosisQuestion): Promise<Diagnosis>;
 }
 
-function alarmMetrics({ alarms, problems, channels }: AlarmsReadModel): string {
+function alarmMetrics({ alarms, problems, channels }: AlarmsReadModel): MetricFamily[] {
   const text = new MetricsBuilder();
   text.gauge(
     "weir_alarms",
@@ -57,7 +57,7 @@ function alarmMetrics({ alarms, problems, channels }: AlarmsReadModel): string {
       }),
     ),
   );
-  return text.toString();
+  return text.families;
 }
 
 function alarmsPage({

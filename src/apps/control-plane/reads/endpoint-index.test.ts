@@ -5,8 +5,9 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
+import { CoalescingRunner } from "../../../shared/timing/coalescing-runner.ts";
+import { EventLoopPacer } from "../../../shared/timing/in-slices.ts";
 import { EndpointIndex, iterateServiceEndpoints } from "./endpoint-index.ts";
-import { CoalescingRunner, EventLoopPacer } from "./event-loop-pacer.ts";
 import { buildJsonArray } from "./long-text.ts";
 
 const caller = { name: "test", peer: "test" };

@@ -2,7 +2,8 @@ import type { ServiceCatalog } from "../../../api/registry-service.ts";
 import type { ServiceView } from "../../../discovery/core/service-view.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import { IdMap } from "../../../shared/core/id-map.ts";
-import { CoalescingRunner, EventLoopPacer } from "./event-loop-pacer.ts";
+import { CoalescingRunner } from "../../../shared/timing/coalescing-runner.ts";
+import { EventLoopPacer } from "../../../shared/timing/in-slices.ts";
 
 export interface ServiceEndpointEntry {
   readonly view: ServiceView;

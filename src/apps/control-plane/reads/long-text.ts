@@ -1,4 +1,4 @@
-import { EventLoopPacer } from "./event-loop-pacer.ts";
+import { EventLoopPacer } from "../../../shared/timing/in-slices.ts";
 
 const PIECE_CHARACTERS = 64 * 1_024;
 

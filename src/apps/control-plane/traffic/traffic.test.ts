@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
 import { aRegisterInput, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
+import { metricsText } from "../../../../test/support/telemetry/metrics-text.ts";
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import { EMPTY_INBOUND } from "../../../telemetry/core/traffic-report.ts";
-import { renderServerMetrics } from "../admin/metrics.ts";
+import { serverMetrics } from "../admin/metrics.ts";
 import { AlarmFactsCollector } from "../alarms/alarm-facts.ts";
 import type { ControlPlane } from "../start.ts";
 
@@ -72,7 +73,9 @@ test("in a fleet with too many busy instances, services keep exact totals, and f
   // The second replica's own rows would show only half of the calls.
   expect(instancesOf(first)).toEqual([]);
   expect(instancesOf(followed)).toHaveLength(100);
-  expect(renderServerMetrics(one, one.admin.status())).toContain('{kind="traffic_row"} 238\n');
+  expect(metricsText(serverMetrics(one, one.admin.status()))).toContain(
+    '{kind="traffic_row"} 238\n',
+  );
 
   await pair.pass(60_000);
   reportFleet(one, 1, 100);
@@ -131,7 +134,7 @@ test("a replica counts the reports that it rejects, and the rows beyond its limi
     plane.traffic.reported(aTrafficReport({ source: `default/web-${i}` }));
   plane.traffic.reported(aTrafficReport({ isServed: true, endpoints: [{ id: "a".repeat(600) }] }));
   await pair.pass(1_000);
-  const metrics = renderServerMetrics(plane, plane.admin.status());
+  const metrics = metricsText(serverMetrics(plane, plane.admin.status()));
   expect(metrics).toContain('weir_reports_dropped_total{kind="traffic_report"} 2\n');
   expect(metrics).toContain('weir_reports_dropped_total{kind="traffic_row"} 4\n');
 });

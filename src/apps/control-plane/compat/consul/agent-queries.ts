@@ -2,7 +2,7 @@ import { notSyncedError } from "../../../../registry/find-record.ts";
 import { CONSUL_SERVER_PORT } from "../../../../shared/core/consul-names.ts";
 import { quoteUntrusted } from "../../../../shared/core/text.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
-import { EventLoopPacer } from "../../reads/event-loop-pacer.ts";
+import { EventLoopPacer } from "../../../../shared/timing/in-slices.ts";
 import { buildJsonObject } from "../../reads/long-text.ts";
 import type { RegistryHttpRequest } from "../http/registry-http.ts";
 import type { CheckStatus } from "./check-definition.ts";

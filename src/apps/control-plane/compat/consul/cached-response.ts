@@ -1,7 +1,7 @@
 import type { Principal } from "../../../../shared/listener/authorizer.ts";
 import type { Clock } from "../../../../shared/timing/clock.ts";
+import { CoalescingRunner } from "../../../../shared/timing/coalescing-runner.ts";
 import { pause } from "../../../../shared/timing/pause.ts";
-import { CoalescingRunner } from "../../reads/event-loop-pacer.ts";
 import { bodyHashOfIndex, buildConsulIndex, hashOfBody } from "./consul-index.ts";
 
 /** The pause between rebuilds as a multiple of the build time, so that building uses at most a sixth of the time. */

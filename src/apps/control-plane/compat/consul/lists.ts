@@ -8,12 +8,12 @@ import {
 } from "../../../../shared/core/consul-metadata.ts";
 import { hasNonAsciiCharacters } from "../../../../shared/core/consul-names.ts";
 import type { Endpoint } from "../../../../shared/core/endpoint.ts";
+import { EventLoopPacer } from "../../../../shared/timing/in-slices.ts";
 import {
   EndpointIndex,
   iterateServiceEndpoints,
   type ServiceEndpointEntry,
 } from "../../reads/endpoint-index.ts";
-import { EventLoopPacer } from "../../reads/event-loop-pacer.ts";
 import { buildJsonObject } from "../../reads/long-text.ts";
 import {
   buildNodeView,

@@ -9,8 +9,8 @@ import {
 } from "../../../../shared/core/consul-names.ts";
 import { hostOf, joinHostPort } from "../../../../shared/core/host-port.ts";
 import { hasMeshCertificate } from "../../../../shared/listener/authorizer.ts";
+import { EventLoopPacer } from "../../../../shared/timing/in-slices.ts";
 import { iterateServiceEndpoints, type ServiceEndpointEntry } from "../../reads/endpoint-index.ts";
-import { EventLoopPacer } from "../../reads/event-loop-pacer.ts";
 import { buildJsonArray } from "../../reads/long-text.ts";
 import { callerNamespace } from "../caller-namespace.ts";
 import type { RegistryHttpRequest } from "../http/registry-http.ts";

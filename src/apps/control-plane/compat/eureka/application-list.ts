@@ -5,8 +5,9 @@ import type { ReaderPlace } from "../../../../discovery/core/reader-places.ts";
 import type { ServiceView } from "../../../../discovery/core/service-view.ts";
 import { newestVersion } from "../../../../discovery/service-long-polls.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
+import { CoalescingRunner } from "../../../../shared/timing/coalescing-runner.ts";
+import { EventLoopPacer } from "../../../../shared/timing/in-slices.ts";
 import { iterateServiceEndpoints } from "../../reads/endpoint-index.ts";
-import { CoalescingRunner, EventLoopPacer } from "../../reads/event-loop-pacer.ts";
 import {
   type EurekaApplication,
   encodeApplications,

@@ -2,12 +2,12 @@ import type { RegistryService, ServiceCatalog } from "../../../../api/registry-s
 import type { ReaderPlace } from "../../../../discovery/core/reader-places.ts";
 import { BoundedMap } from "../../../../shared/core/bounded-map.ts";
 import type { HttpAnswer } from "../../../../shared/http/http-answer.ts";
+import { EventLoopPacer } from "../../../../shared/timing/in-slices.ts";
 import {
   EndpointIndex,
   iterateServiceEndpoints,
   type ServiceEndpointEntry,
 } from "../../reads/endpoint-index.ts";
-import { EventLoopPacer } from "../../reads/event-loop-pacer.ts";
 import { callerNamespace } from "../caller-namespace.ts";
 import type { RegistryHttpRequest } from "../http/registry-http.ts";
 import { EurekaListCache } from "./application-list.ts";

@@ -23,8 +23,8 @@ import {
   DEFAULT_LEASE_MS,
   MAX_WEIGHT,
 } from "../../../../shared/core/validate-instance.ts";
+import { EventLoopPacer } from "../../../../shared/timing/in-slices.ts";
 import { validInstance } from "../../../../shared/wire/instance.ts";
-import { EventLoopPacer } from "../../reads/event-loop-pacer.ts";
 import type { CandidateServiceViews } from "../named-services.ts";
 import {
   decodeNativeField,
