@@ -55,16 +55,16 @@ export const SERVICE_TRAFFIC_CODEC = message<wire.ServiceFigures>()({
   connections,
 });
 
+export const INSTANCE_TRAFFIC_CODEC = message<wire.InstanceFigures>()({
+  state: convert(endpointStateFromWire, endpointStateToWire),
+  traffic,
+  requests,
+  connections,
+});
+
 export const TRAFFIC_DETAIL_CODEC = message<wire.GetTrafficResponse>()({
   service: required("the service", optional(SERVICE_TRAFFIC_CODEC)),
-  instances: list(
-    message<wire.InstanceFigures>()({
-      state: convert(endpointStateFromWire, endpointStateToWire),
-      traffic,
-      requests,
-      connections,
-    }),
-  ),
+  instances: list(INSTANCE_TRAFFIC_CODEC),
   externalEndpoints: list(
     message<wire.ExternalEndpointFigures>()({ traffic, requests, connections }),
   ),

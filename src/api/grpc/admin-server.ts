@@ -1,5 +1,16 @@
+import type { handleUnaryCall } from "@grpc/grpc-js";
 import { AGENT_CONVERTER } from "../../discovery/agent-status.ts";
-import type { AdminServiceServer, DiagnoseRequest } from "../../gen/weir/v1/admin.ts";
+import {
+  type AdminServiceServer,
+  AdminServiceService,
+  type DiagnoseRequest,
+  type GetTrafficRequest,
+  GetTrafficResponse,
+  InstanceFigures,
+  type ListTrafficRequest,
+  ListTrafficResponse,
+  ServiceFigures,
+} from "../../gen/weir/v1/admin.ts";
 import { CLUSTER_MESSAGE, STANDALONE_CLUSTER_SUMMARY } from "../../replication/cluster-status.ts";
 import { MeshError } from "../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../shared/core/names.ts";
@@ -12,7 +23,7 @@ import { diagnosisToWire } from "../diagnosis.ts";
 import type { Diagnosis, DiagnosisQuestion } from "../finding.ts";
 import type { AdminService, RegistryService } from "../registry-service.ts";
 import { SERVER_STATUS_CODEC } from "../server.ts";
-import { SERVICE_TRAFFIC_CODEC, TRAFFIC_DETAIL_CODEC } from "../traffic.ts";
+import { INSTANCE_TRAFFIC_CODEC, SERVICE_TRAFFIC_CODEC, TRAFFIC_DETAIL_CODEC } from "../traffic.ts";
 import type { TrafficService } from "../traffic-service.ts";
 import {
   leaseKeyFromWire,
@@ -20,9 +31,28 @@ import {
   pageFromWire,
   serviceNameFromWire,
 } from "./lease-keys.ts";
+import { alreadyEncoded, encodeLongResponse } from "./long-response.ts";
 
 /** The texts of a question appear in every finding, so their length multiplies. */
 const MAX_QUESTION_TEXT = 1_000;
+
+/** The field numbers of `services` in ListTrafficResponse, and of `instances` in GetTrafficResponse. */
+const SERVICES = 1;
+const INSTANCES = 2;
+
+export const adminDefinition = {
+  ...AdminServiceService,
+  listTraffic: { ...AdminServiceService.listTraffic, responseSerialize: alreadyEncoded },
+  getTraffic: { ...AdminServiceService.getTraffic, responseSerialize: alreadyEncoded },
+};
+
+type AdminHandlers = Pick<
+  AdminServiceServer,
+  Exclude<keyof AdminServiceService, "listTraffic" | "getTraffic">
+> & {
+  readonly listTraffic: handleUnaryCall<ListTrafficRequest, Buffer>;
+  readonly getTraffic: handleUnaryCall<GetTrafficRequest, Buffer>;
+};
 
 export interface AlarmsService {
   report(): AlarmReport;
@@ -43,7 +73,7 @@ export function adminHandlers(
   registry: RegistryService,
   traffic: TrafficService,
   alarms?: AlarmsService,
-): AdminServiceServer {
+): AdminHandlers {
   return {
     listAgents: unaryHandler((request, { principal }) => {
       const page = admin.agents(principal, pageFromWire(request));
@@ -79,17 +109,21 @@ export function adminHandlers(
       const { findings, ...rest } = await alarms.diagnose(questionFromWire(request));
       return diagnosisToWire({ ...rest, findings: admin.redacted(principal, findings) });
     }),
-    listTraffic: unaryHandler((request, { principal }) => {
-      const page = traffic.list(principal, namespaceFromWire(request), pageFromWire(request));
-      return {
-        services: page.items.map(SERVICE_TRAFFIC_CODEC.write),
-        nextPageToken: page.nextPageToken,
-      };
+    listTraffic: unaryHandler(async (request, { principal }) => {
+      const { items, nextPageToken } = await traffic.list(
+        principal,
+        namespaceFromWire(request),
+        pageFromWire(request),
+      );
+      const head = ListTrafficResponse.encode({ services: [], nextPageToken });
+      return encodeLongResponse(head.finish(), SERVICES, items, (one) =>
+        ServiceFigures.encode(SERVICE_TRAFFIC_CODEC.write(one)).finish(),
+      );
     }),
-    listCallers: unaryHandler((request, { principal }) => {
+    listCallers: unaryHandler(async (request, { principal }) => {
       const all = { namespace: namespaceFromWire(request), service: "" };
       const of = request.service === "" ? all : serviceNameFromWire(request);
-      const { items, nextPageToken, observedMs } = traffic.callers(
+      const { items, nextPageToken, observedMs } = await traffic.callers(
         principal,
         of,
         pageFromWire(request),
@@ -100,9 +134,15 @@ export function adminHandlers(
         observed: msToDuration(observedMs),
       };
     }),
-    getTraffic: unaryHandler((request, { principal }) => {
+    getTraffic: unaryHandler(async (request, { principal }) => {
       const { namespace, service } = serviceNameFromWire(request);
-      return TRAFFIC_DETAIL_CODEC.write(traffic.detail(principal, serviceKey(namespace, service)));
+      const detail = await traffic.detail(principal, serviceKey(namespace, service));
+      const head = GetTrafficResponse.encode(
+        TRAFFIC_DETAIL_CODEC.write({ ...detail, instances: [] }),
+      );
+      return encodeLongResponse(head.finish(), INSTANCES, detail.instances, (one) =>
+        InstanceFigures.encode(INSTANCE_TRAFFIC_CODEC.write(one)).finish(),
+      );
     }),
   };
 }

@@ -52,11 +52,11 @@ import type { RegistryService } from "../registry-service.ts";
 import { EndpointsStream } from "./endpoints-stream.ts";
 import { encodeExplainResponse } from "./explanation.ts";
 import { serviceNameFromWire } from "./lease-keys.ts";
-import { encodeLongResponse } from "./long-response.ts";
+import { alreadyEncoded, encodeLongResponse } from "./long-response.ts";
 import { WatchWriter } from "./watch-writer.ts";
 
 /** Responses are already encoded: Watch encodes once for all watchers, and the other methods encode in parts. */
-const responseSerialize = (bytes: unknown): Buffer => bytes as Buffer;
+const responseSerialize = alreadyEncoded;
 export const discoveryDefinition = {
   watch: { ...DiscoveryServiceService.watch, responseSerialize },
   watchEndpoints: { ...DiscoveryServiceService.watchEndpoints, responseSerialize },

@@ -2,6 +2,9 @@ import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import { asBuffer } from "../../discovery/wire/update.ts";
 import { EventLoopPacer } from "../../shared/timing/in-slices.ts";
 
+/** The `responseSerialize` of a method whose handler encodes its responses itself. */
+export const alreadyEncoded = (bytes: unknown): Buffer => bytes as Buffer;
+
 /**
  * Encodes a response with a long repeated field over several turns of the event loop.
  * @param head the encoded response without the repeated field

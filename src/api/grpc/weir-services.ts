@@ -1,12 +1,11 @@
 import type { WatchService } from "../../discovery/watch-service.ts";
-import { AdminServiceService } from "../../gen/weir/v1/admin.ts";
 import { PolicyServiceService } from "../../gen/weir/v1/policy.ts";
 import type { HealthRegistry } from "../../shared/grpc/server/health.ts";
 import type { GrpcService } from "../../shared/grpc/server/server.ts";
 import type { PolicyService } from "../policy-service.ts";
 import type { AdminService, RegistryService } from "../registry-service.ts";
 import type { TrafficService } from "../traffic-service.ts";
-import { type AlarmsService, adminHandlers } from "./admin-server.ts";
+import { type AlarmsService, adminDefinition, adminHandlers } from "./admin-server.ts";
 import { discoveryDefinition, discoveryHandlers } from "./discovery-server.ts";
 import { policyHandlers } from "./policy-server.ts";
 import { reflectionServices } from "./reflection.ts";
@@ -29,7 +28,7 @@ export function weirGrpcServices(options: {
     { definition: registryDefinition, handlers: registryHandlers(registry, watches.peers) },
     { definition: discoveryDefinition, handlers: discoveryHandlers(watches, registry) },
     {
-      definition: AdminServiceService,
+      definition: adminDefinition,
       handlers: adminHandlers(admin, registry, traffic, options.alarms),
     },
     { definition: PolicyServiceService, handlers: policyHandlers(policies) },

@@ -16,33 +16,39 @@ const TASKS_A_TURN = 200;
 /** The text in a slice takes a few milliseconds. With smaller slices, a large page of a busy process would time out. */
 const CHARACTERS_A_TURN = 256 * 1_024;
 
+/** The cost of one item, relative to a typical item. */
+type Cost<Item, Result> = number | ((item: Item, result: Result) => number);
+
 /** Paces one long task. The state that it reads may change at each `await`. */
 export class EventLoopPacer {
   #left = ITEMS_A_TURN;
 
-  /** @param cost the cost of one item, relative to a typical item */
-  async each<Item>(
+  async each<Item, Result>(
     items: Iterable<Item>,
-    task: (item: Item) => void,
-    cost: number | ((item: Item) => number) = 1,
+    task: (item: Item) => Result,
+    cost: Cost<Item, Result> = 1,
   ): Promise<void> {
     for (const item of items) {
-      task(item);
-      this.#left -= typeof cost === "number" ? cost : cost(item);
+      const result = task(item);
+      this.#left -= typeof cost === "number" ? cost : cost(item, result);
       if (this.#left > 0) continue;
       this.#left = ITEMS_A_TURN;
       await setImmediate();
     }
   }
 
-  /** @param cost as for `each` */
   async map<Item, Result>(
     items: Iterable<Item>,
     convert: (item: Item) => Result,
-    cost?: number | ((item: Item) => number),
+    cost?: Cost<Item, Result>,
   ): Promise<Result[]> {
     const results: Result[] = [];
-    await this.each(items, (item) => results.push(convert(item)), cost);
+    const add = (item: Item): Result => {
+      const result = convert(item);
+      results.push(result);
+      return result;
+    };
+    await this.each(items, add, cost);
     return results;
   }
 

@@ -127,10 +127,20 @@ export class ServiceTrafficStats {
     return { ...figures, requests: figures.requests ?? this.#all.requestStats(nowMs) };
   }
 
-  /** Returns the statistics of each instance. A request is attributed to the instance of its last attempt. */
-  endpoints(nowMs: number): (CurrentTrafficFigures & { readonly id: string })[] {
+  endpointIds(): string[] {
+    return this.#endpoints.entries().map(([id]) => id);
+  }
+
+  /** Returns the statistics of those `ids` that have any. A request is attributed to the instance of its last attempt. */
+  endpoints(
+    nowMs: number,
+    ids: readonly string[] = this.endpointIds(),
+  ): (CurrentTrafficFigures & { readonly id: string })[] {
     if (nowMs - this.#summedAtMs < STATS_WINDOW.sliceMs * (1 + STATS_WINDOW.pastSlices)) return [];
-    return this.#endpoints.entries().map(([id, recent]) => ({ id, ...recent.figures(nowMs) }));
+    return ids.flatMap((id) => {
+      const recent = this.#endpoints.get(id);
+      return recent ? { id, ...recent.figures(nowMs) } : [];
+    });
   }
 
   callers(

@@ -11,7 +11,7 @@ import { metricsText } from "../../../../test/support/telemetry/metrics-text.ts"
 import { RequestTap } from "../../../proxy/telemetry/request-tap.ts";
 import { adminPages } from "./pages.ts";
 
-test("the admin port shows which endpoints this agent cannot connect to, and why", () => {
+test("the admin port shows which endpoints this agent cannot connect to, and why", async () => {
   const watching = startOrdersWatch();
   const { table, clock, watch } = watching;
   table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), TEST_EPOCH);
@@ -36,7 +36,9 @@ test("the admin port shows which endpoints this agent cannot connect to, and why
     tap: new RequestTap(clock),
     inboundServices: () => [],
   });
-  expect(pages["/endpoints"]?.({ path: "/endpoints", query: new Map() }).body).toMatchObject({
+  const { signal } = new AbortController();
+  const request = { path: "/endpoints", query: new Map(), caller: { name: "", peer: "" }, signal };
+  expect((await pages["/endpoints"]?.(request))?.body).toMatchObject({
     services: [
       {
         endpoints: [

@@ -89,7 +89,7 @@ test.each([
   },
 );
 
-test("the traffic page counts attempts per endpoint and per service", () => {
+test("the traffic page counts attempts per endpoint and per service", async () => {
   const { table, clock } = startOrdersWatch();
   table.apply(aSnapshot([ENDPOINT_A, ENDPOINT_B]), TEST_EPOCH);
   const upstream = upstreamOf(table);
@@ -98,7 +98,7 @@ test("the traffic page counts attempts per endpoint and per service", () => {
   upstream.begin(first, 0);
   upstream.end(first, "failure", 0, 0.3);
   upstream.health.refused(first, "refused", 0);
-  const { services } = trafficPage([...table.entries()], clock.nowMs());
+  const { services } = await trafficPage([...table.entries()], clock);
   const once = { inFlight: 0, begun: 1, succeeded: 0, failed: 1, latencyCounts: [0, 1] };
   expect(services).toMatchObject([
     {

@@ -12,14 +12,16 @@ import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import { splitServiceKey } from "../../../shared/core/names.ts";
 import { readinessText } from "../../../shared/core/readiness-check.ts";
 import { splitSoftwareVersion } from "../../../shared/core/software-version.ts";
-import type { AdminRequest, SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
+import type { AdminRequest, AdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import { metricsPage } from "../../../shared/http/metrics-page.ts";
+import { EventLoopPacer } from "../../../shared/timing/in-slices.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { describeEjection, explainPage } from "./explain-page.ts";
 import { requireKnownService } from "./known-service.ts";
 import { readinessChecks, whyNotServing, whyShutOut } from "./readiness.ts";
 import { tapPage } from "./tap-page.ts";
+import { costOfRows } from "./traffic-page.ts";
 
 export interface AdminPagesInput {
   readonly agentId: () => string;
@@ -29,7 +31,7 @@ export interface AdminPagesInput {
   readonly whyNotReady: () => readonly string[];
   readonly metrics: () => readonly MetricFamily[];
   readonly services: () => Iterable<ServiceEntry>;
-  readonly traffic: (only?: readonly ServiceEntry[]) => TrafficCounters;
+  readonly traffic: (only?: readonly ServiceEntry[]) => Promise<TrafficCounters>;
   readonly instances: () => readonly RegistrationView[];
   readonly watch: () => ConnectionState;
   readonly nowMs: () => number;
@@ -40,7 +42,7 @@ export interface AdminPagesInput {
   readonly inboundServices: () => readonly string[];
 }
 
-export function adminPages(input: AdminPagesInput): SyncAdminRoutes {
+export function adminPages(input: AdminPagesInput): AdminRoutes {
   const ready = ({ query }: Pick<AdminRequest, "query">) => readiness(input, query.has("verbose"));
   return {
     "/healthz": () => text(200, "ok"),
@@ -51,19 +53,22 @@ export function adminPages(input: AdminPagesInput): SyncAdminRoutes {
       return missing.length === 0 ? text(200, "serving") : text(503, missing.join("\n"));
     },
     "/metrics": () => metricsPage(input.metrics()),
-    "/endpoints": ({ query }) => json(endpointsPage(input, query.get("service"))),
+    "/endpoints": async ({ query }) => json(await endpointsPage(input, query.get("service"))),
     "/explain": ({ query }) => {
       const entry = requireKnownService(input.services(), query.get("service"));
       const page = explainPage(entry, query.get("key"), input.watch(), input.nowMs());
       const backupMoves = input.backupMovesOf(entry.key);
       return json({ ...page, ...(backupMoves.length > 0 && { backupMoves }) });
     },
-    "/traffic": ({ query }) => {
+    "/traffic": async ({ query }) => {
       const name = query.get("service");
       const only = name === undefined ? undefined : [requireKnownService(input.services(), name)];
-      return json(input.traffic(only));
+      return json(await input.traffic(only));
     },
-    "/resources": () => json({ resources: [...input.services()].flatMap(resourceViews) }),
+    "/resources": async () => {
+      const views = await new EventLoopPacer().map([...input.services()], resourceViews);
+      return json({ resources: views.flat() });
+    },
     "/tap": ({ query }) => json(tapPage(input, query)),
     "/instances": () => json({ instances: input.instances() }),
     "/config": () => json(input.config()),
@@ -80,12 +85,15 @@ function readiness(input: AdminPagesInput, isVerbose: boolean): HttpAnswer {
 }
 
 /** @param only the `namespace/service` to show; default: all services */
-function endpointsPage(input: AdminPagesInput, only: string | undefined) {
-  const nowMs = input.nowMs();
+async function endpointsPage(input: AdminPagesInput, only: string | undefined) {
   const services = [...input.services()].filter(({ key }) => only === undefined || key === only);
   return {
     controlPlane: input.watch(),
-    services: services.map((entry) => serviceView(entry, nowMs)),
+    services: await new EventLoopPacer().map(
+      services,
+      (entry) => serviceView(entry, input.nowMs()),
+      (_, view) => costOfRows(view),
+    ),
   };
 }
 

@@ -3,8 +3,9 @@ import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import { errorMessage, MeshError } from "../../../shared/core/mesh-error.ts";
 import { serviceKey } from "../../../shared/core/names.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
+import { EventLoopPacer } from "../../../shared/timing/in-slices.ts";
 import { pause } from "../../../shared/timing/pause.ts";
-import { counterDeltas } from "../../../telemetry/core/tap/counter-sums.ts";
+import { deltaOfService } from "../../../telemetry/core/tap/counter-sums.ts";
 import { truncateTappedTraffic } from "../../../telemetry/core/tap/merge-batches.ts";
 import {
   type AgentTapRequest,
@@ -16,7 +17,7 @@ import {
   type TapQuery,
 } from "../../../telemetry/core/tap/tap.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
-import { trafficPage } from "./traffic-page.ts";
+import { costOfRows, trafficPage } from "./traffic-page.ts";
 
 /** The maximum number of open taps in this agent, from all replicas together. Each replica has its own limit too. */
 const MAX_TAPS = 20;
@@ -25,7 +26,7 @@ export interface WorkerTapSource {
   /** Makes the workers send the service's request records to the primary process for a few seconds. */
   openTap(service: string): void;
   /** Adds the workers' counters to those of the primary process. */
-  counters(own: () => TrafficCounters): Promise<TrafficCounters>;
+  counters(own: () => Promise<TrafficCounters>): Promise<TrafficCounters>;
 }
 
 export interface TapResponderOptions {
@@ -92,10 +93,16 @@ export class TapResponder {
       service === ""
         ? namespace === "" || key.startsWith(`${namespace}/`)
         : key === serviceKey(namespace, service);
-    const own = () => trafficPage([...services()].filter(isWanted), clock.nowMs());
-    const read = async () => (await workers?.counters(own)) ?? own();
+    const own = () => trafficPage([...services()].filter(isWanted), clock);
+    const read = () => workers?.counters(own) ?? own();
     const before = await read();
     await pause(clock, TAP_COUNT_INTERVAL_MS);
-    return { ...NOTHING_TAPPED, services: counterDeltas(before, await read()) };
+    const after = await read();
+    const deltas = await new EventLoopPacer().map(
+      after.services,
+      deltaOfService(before, after),
+      costOfRows,
+    );
+    return { ...NOTHING_TAPPED, services: deltas };
   }
 }

@@ -2,25 +2,38 @@ import type { EndpointLoad } from "../../../balancing/core/endpoint-load.ts";
 import type { AttemptStats } from "../../../proxy/telemetry/service-stats.ts";
 import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import type { UpstreamService } from "../../../proxy/upstream/upstream-service.ts";
+import type { Clock } from "../../../shared/timing/clock.ts";
+import { EventLoopPacer } from "../../../shared/timing/in-slices.ts";
 import { LATENCY_BOUNDS_MS, toWholeBuckets } from "../../../telemetry/core/latency-histogram.ts";
 import type {
   AttemptCounters,
   EndpointCounters,
+  ServiceCounters,
   TrafficCounters,
 } from "../../../telemetry/core/tap/traffic-counters.ts";
 
 /** Serves `/traffic[?service=NAMESPACE/NAME]`: the request counts and latencies of each endpoint. */
-export function trafficPage(services: readonly ServiceEntry[], nowMs: number): TrafficCounters {
+export async function trafficPage(
+  services: readonly ServiceEntry[],
+  clock: Pick<Clock, "nowMs">,
+): Promise<TrafficCounters> {
+  const read = ({ key, upstream }: ServiceEntry): ServiceCounters => ({
+    service: key,
+    atMs: clock.nowMs(),
+    ...countersOf(upstream.stats),
+    ejections: upstream.stats.ejections,
+    endpoints: Array.from(upstream.loads, (load) => endpointCounters(load, upstream)),
+  });
   return {
-    atMs: nowMs,
+    atMs: clock.nowMs(),
     latencyBoundsMs: LATENCY_BOUNDS_MS,
-    services: services.map(({ key, upstream }) => ({
-      service: key,
-      ...countersOf(upstream.stats),
-      ejections: upstream.stats.ejections,
-      endpoints: Array.from(upstream.loads, (load) => endpointCounters(load, upstream)),
-    })),
+    services: await new EventLoopPacer().map(services, read, (_, row) => costOfRows(row)),
   };
+}
+
+/** The cost of handling a service with its endpoints, relative to a typical item of `EventLoopPacer`. */
+export function costOfRows({ endpoints }: { readonly endpoints: readonly unknown[] }): number {
+  return (1 + endpoints.length) / 2;
 }
 
 function endpointCounters(load: EndpointLoad, { stats }: UpstreamService): EndpointCounters {

@@ -11,7 +11,7 @@ import type { MetricFamily } from "../../../shared/core/metrics-text.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import { DEFAULT_RESTART_HOLD_MS } from "../../../shared/core/restart-hold.ts";
 import type { ClosedPort, DockerProblem } from "../../../shared/core/status-report.ts";
-import type { SyncAdminRoutes } from "../../../shared/http/admin-http.ts";
+import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
 import type { ListenerSpec } from "../../../shared/listener/listener.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { agentMetrics, type ProcessStats } from "../admin/metrics.ts";
@@ -217,13 +217,13 @@ export class MeshProxy {
   }
 
   /** Returns the request counters. @param only default: all services and outside hosts that this proxy calls */
-  traffic(only?: readonly ServiceEntry[]): TrafficCounters {
+  async traffic(only?: readonly ServiceEntry[]): Promise<TrafficCounters> {
     const { table, outside } = this.plane;
-    const page = trafficPage(only ?? [...table.entries()], this.#deps.clock.nowMs());
+    const page = await trafficPage(only ?? [...table.entries()], this.#deps.clock);
     return only ? page : { ...page, outsideHosts: outside?.counter.read() };
   }
 
-  pages(): SyncAdminRoutes {
+  pages(): AdminRoutes {
     const { clock, softwareVersion } = this.#deps;
     return adminPages({
       agentId: () => this.#id,

@@ -1,5 +1,7 @@
 /** The entry point of a worker process (`--workers`). A worker gets all state from the primary process. */
+
 import { systemNameResolver } from "../../../shared/network/host-lookup.ts";
+import { packCounters } from "./merged-counters.ts";
 import "../../../shared/process/no-debugger.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
 import type { AcmeCertificateState } from "../../../proxy/gateway.ts";
@@ -169,7 +171,7 @@ async function start({
     [Asked in WorkerQuery]: () => WorkerResponses[Asked] | Promise<WorkerResponses[Asked]>;
   } = {
     metrics: () => takeSnapshot(proxy.metrics()),
-    traffic: () => proxy.traffic(),
+    traffic: () => proxy.traffic().then(packCounters),
     reloaded: () => applied.then(() => true),
   };
   const handlers: {

@@ -3,11 +3,10 @@ import { MetricsBuilder } from "../../../shared/core/metrics-text.ts";
 import type { AdminRoutes } from "../../../shared/http/admin-http.ts";
 import { metricsPage } from "../../../shared/http/metrics-page.ts";
 import { CoalescingRunner } from "../../../shared/timing/coalescing-runner.ts";
-import { sumOutsideHosts } from "../../../telemetry/core/outside-host-counts.ts";
-import { addToKnownCounters } from "../../../telemetry/core/tap/counter-sums.ts";
 import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import { requireKnownService } from "../admin/known-service.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
+import { mergeCounters } from "./merged-counters.ts";
 import { mergeMetrics } from "./merged-metrics.ts";
 import type { ToPrimary, WorkerProcess } from "./messages.ts";
 import { familyOfSnapshot, type MetricsSnapshot, takeSnapshot } from "./metrics-snapshot.ts";
@@ -49,15 +48,9 @@ export class MergedAdminPages<Settings> {
     };
   }
 
-  /** Adds the workers' counters to the primary's counters. The primary knows all of their services and endpoints. */
-  async counters(own: () => TrafficCounters): Promise<TrafficCounters> {
+  async counters(own: () => Promise<TrafficCounters>): Promise<TrafficCounters> {
     const theirs = [...((await this.#pool()?.ask("traffic"))?.values() ?? [])];
-    const primary = own();
-    const more = theirs.flatMap(({ services }) => services);
-    const outsideHosts =
-      primary.outsideHosts &&
-      sumOutsideHosts([primary, ...theirs].flatMap((one) => one.outsideHosts ?? []));
-    return { ...primary, services: addToKnownCounters(primary.services, more), outsideHosts };
+    return mergeCounters(await own(), theirs);
   }
 
   /** @param message `undefined` when the worker has exited */

@@ -7,10 +7,10 @@ import type { Endpoint } from "../../../shared/core/endpoint.ts";
 import type { ServiceKey } from "../../../shared/core/names.ts";
 import type { FailoverReport } from "../../../shared/core/status-report.ts";
 import type { ClusterTrust } from "../../../shared/core/trust.ts";
-import type { TrafficCounters } from "../../../telemetry/core/tap/traffic-counters.ts";
 import type { ServiceTraffic } from "../../../telemetry/core/traffic-report.ts";
 import type { PermitNotice, PermitRequest } from "./core/permit-ledger.ts";
 import type { ProcessDemand } from "./core/process-shares.ts";
+import type { PackedCounters } from "./merged-counters.ts";
 import type { MetricsSnapshot } from "./metrics-snapshot.ts";
 
 /** An update to a service's routing state, relative to the last update sent to this worker. */
@@ -37,7 +37,7 @@ export interface WorkerCredentials {
 
 export interface WorkerResponses {
   readonly metrics: MetricsSnapshot;
-  readonly traffic: TrafficCounters;
+  readonly traffic: PackedCounters;
   /** The worker answers this query after applying all earlier `reload` messages. */
   readonly reloaded: true;
 }

@@ -55,8 +55,8 @@ export class Workers implements WorkerTapSource {
     this.#pool?.broadcast({ type: "tap", service });
   }
 
-  async counters(own: () => TrafficCounters): Promise<TrafficCounters> {
-    return (await this.#pages?.counters(own)) ?? own();
+  counters(own: () => Promise<TrafficCounters>): Promise<TrafficCounters> {
+    return this.#pages?.counters(own) ?? own();
   }
 
   /** Resolves when all workers have opened their ports. @throws MeshError */

@@ -50,6 +50,7 @@ const COUNTERS: z.ZodType<TrafficCounters> = z.object({
   services: z.array(
     z.object({
       service: z.string(),
+      atMs: z.number().optional(),
       ejections: z.number(),
       endpoints: z.array(
         z.object({

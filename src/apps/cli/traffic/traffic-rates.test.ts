@@ -51,6 +51,15 @@ test("traffic rates, success rates and latencies cover only the interval between
   });
 });
 
+test("a rate covers the time between the readings of its own service", () => {
+  const read = (pageAtMs: number, atMs: number, begun: number): TrafficCounters => {
+    const page = poll(pageAtMs, endpoint("a", { begun }));
+    return { ...page, services: page.services.map((one) => ({ ...one, atMs })) };
+  };
+  const [service] = trafficBetween(read(0, 100, 0), read(1_000, 2_100, 20));
+  expect(service?.endpoints[0]?.requestsPerSecond).toBe(10);
+});
+
 test("traffic statistics list the busiest endpoint first", () => {
   const endpoints = [endpoint("a"), endpoint("b", { begun: 7 })];
   const [service] = trafficBetween(poll(0), poll(1_000, ...endpoints));

@@ -2,6 +2,7 @@ import type { ServiceTrafficSummary, TrafficDetail } from "../../../api/traffic.
 import type { TrafficService } from "../../../api/traffic-service.ts";
 import { isExternal } from "../../../discovery/core/external-view.ts";
 import type { Discovery } from "../../../discovery/discovery.ts";
+import type { RegisteredService } from "../../../registry/core/record.ts";
 import type { Page, PageRequest } from "../../../registry/page.ts";
 import { ALL_ITEMS_PAGE } from "../../../registry/page.ts";
 import type { Endpoint } from "../../../shared/core/endpoint.ts";
@@ -9,6 +10,7 @@ import { externalEndpointsOf } from "../../../shared/core/external-service.ts";
 import { NO_METADATA } from "../../../shared/core/instance.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../shared/core/names.ts";
 import type { Principal } from "../../../shared/listener/authorizer.ts";
+import { EventLoopPacer } from "../../../shared/timing/in-slices.ts";
 import type { Imports } from "../regions/imports.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Guard } from "../rights/guard.ts";
@@ -40,66 +42,66 @@ export class TrafficAccess implements TrafficService {
     this.#traffic = traffic;
   }
 
-  list(caller: Principal, namespace: string, page: PageRequest): Page<ServiceTrafficSummary> {
-    const { items, nextPageToken } = this.#registered(caller, namespace, page);
-    const routed = nextPageToken === "" ? this.#unregistered(namespace) : [];
-    return {
-      items: [...items, ...routed.map((key) => this.#summary(key, this.#imported(key) ?? []))],
-      nextPageToken,
-    };
-  }
-
-  #registered(
+  async list(
     caller: Principal,
     namespace: string,
     page: PageRequest,
-  ): Page<ServiceTrafficSummary> {
-    this.#guard.allowAll(caller, "list", namespace);
-    const { items, nextPageToken } = this.#replica.listServices(namespace, page);
-    const services = items.map(({ key, records, states }) =>
+  ): Promise<Page<ServiceTrafficSummary>> {
+    const { items, nextPageToken } = this.#registered(caller, namespace, page);
+    const routed = nextPageToken === "" ? this.#unregistered(namespace) : [];
+    const pace = new EventLoopPacer();
+    const registered = await pace.map(items, ({ key, records, states }) =>
       this.#measured(key, records.size, states.healthy + states.suspect),
     );
-    return { items: services, nextPageToken };
+    const others = await pace.map(routed, (key) => this.#summary(key, this.#imported(key) ?? []));
+    return { items: [...registered, ...others], nextPageToken };
   }
 
-  detail(caller: Principal, key: ServiceKey): TrafficDetail {
-    this.#guard.allow(caller, "list", key);
-    const endpoints = this.#imported(key) ?? this.#local(key);
+  #registered(caller: Principal, namespace: string, page: PageRequest): Page<RegisteredService> {
+    this.#guard.allowAll(caller, "list", namespace);
+    return this.#replica.listServices(namespace, page);
+  }
+
+  async detail(caller: Principal, key: ServiceKey): Promise<TrafficDetail> {
+    const endpoints = this.#endpointsOf(caller, key);
+    const { clock } = this.#traffic;
     const stats = this.#traffic.of(key);
-    const nowMs = this.#traffic.clock.nowMs();
-    const byId = new Map(stats?.endpoints(nowMs).map((one) => [one.id, one]));
+    const figuresOf = (id: string) => stats?.endpoints(clock.nowMs(), [id])[0] ?? NO_FIGURES;
+    const pace = new EventLoopPacer();
     return {
       service: this.#summary(key, endpoints),
-      instances: endpoints.map(({ id, state }) => ({
-        ...(byId.get(id) ?? NO_FIGURES),
-        id,
-        state,
-      })),
-      externalEndpoints: (this.#external(key) ?? []).map(({ id }) => ({
-        ...(byId.get(id) ?? NO_FIGURES),
+      instances: await pace.map(endpoints, ({ id, state }) => ({ ...figuresOf(id), id, state })),
+      externalEndpoints: await pace.map(this.#external(key) ?? [], ({ id }) => ({
+        ...figuresOf(id),
         id,
       })),
-      callers: stats?.callers(nowMs) ?? [],
-      operations: stats?.operations(nowMs) ?? [],
+      callers: stats?.callers(clock.nowMs()) ?? [],
+      operations: stats?.operations(clock.nowMs()) ?? [],
     };
   }
 
-  callers(
+  /** @throws MeshError PERMISSION_DENIED or SERVICE_NOT_FOUND */
+  #endpointsOf(caller: Principal, key: ServiceKey): readonly Endpoint[] {
+    this.#guard.allow(caller, "list", key);
+    return this.#imported(key) ?? this.#local(key);
+  }
+
+  async callers(
     ...[caller, { namespace, service }, page]: Parameters<TrafficService["callers"]>
   ): ReturnType<TrafficService["callers"]> {
     const { clock, startedAtMs } = this.#traffic;
     const { items, nextPageToken } =
       service === ""
         ? this.#registered(caller, namespace, page)
-        : { items: [{ namespace, service }], nextPageToken: "" };
+        : { items: [{ key: serviceKey(namespace, service) }], nextPageToken: "" };
     // Throws if the caller lacks the right or the service does not exist.
-    if (service !== "") this.detail(caller, serviceKey(namespace, service));
+    if (service !== "") this.#endpointsOf(caller, serviceKey(namespace, service));
     const mode = this.#guard.rights.rules?.mode;
-    const keys = items.map((one) => serviceKey(one.namespace, one.service));
+    const keys = items.map(({ key }) => key);
     if (service === "" && nextPageToken === "")
       keys.push(...this.#unregistered(namespace).filter((key) => this.#guard.isExternal(key)));
     return {
-      items: keys.map((key) =>
+      items: await new EventLoopPacer().map(keys, (key) =>
         reportServiceCallers(key, this.#discovery, this.#traffic, mode, service !== ""),
       ),
       nextPageToken,

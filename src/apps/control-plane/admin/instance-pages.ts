@@ -22,10 +22,10 @@ interface InstanceSource
 }
 
 /** Serves `/instances?service=NAME`. */
-export function instancesPage(
+export async function instancesPage(
   { access: { registry, guard }, discovery, rights, maintenanceRecords, traffic }: InstanceSource,
   request: AdminRequest,
-): HttpAnswer<AdminPages["instances?"]> {
+): Promise<HttpAnswer<AdminPages["instances?"]>> {
   const key = serviceFromQuery(request);
   const page = registry.listInstances(request.caller, key, NO_METADATA, ALL_ITEMS_PAGE);
   const view = discovery.find(key);
@@ -41,7 +41,7 @@ export function instancesPage(
     const forMs = Math.max(0, Math.round(traffic.clock.wallMs() - Date.parse(spec.startedAt)));
     return { reason: spec.reason, forMs, machine: spec.machine };
   };
-  const body = page.items.map((record) => ({
+  const body = await new EventLoopPacer().map(page.items, (record) => ({
     ...withoutNative(record.instance),
     state: record.endpoint.state,
     draining: record.isDraining,

@@ -14,14 +14,12 @@ import type { TrafficStore } from "../../../telemetry/core/traffic-store.ts";
 export function writeRequestMetrics(text: MetricsBuilder, store: TrafficStore): void {
   const services = store.services().map(([key, { totals }]) => [key, totals] as const);
   const operations = () =>
-    services
-      .values()
-      .flatMap(([service, totals]) =>
-        Array.from(totals.operations, ([operation, own]) => ({
-          labels: { service, operation },
-          own,
-        })),
-      );
+    services.values().flatMap(([service, totals]) =>
+      Array.from(totals.operations, ([operation, own]) => ({
+        labels: { service, operation },
+        own,
+      })),
+    );
   text.counterBy(
     "weir_requests_total",
     "Requests by service and outcome. Each request counts once, regardless of retries.",

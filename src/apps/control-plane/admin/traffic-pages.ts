@@ -11,6 +11,7 @@ import type { ServiceKey } from "../../../shared/core/names.ts";
 import { formatRequestResult } from "../../../shared/core/request-outcome.ts";
 import type { HttpAnswer } from "../../../shared/http/http-answer.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
+import { EventLoopPacer } from "../../../shared/timing/in-slices.ts";
 import type { ConnectionStats } from "../../../telemetry/core/recent-connections.ts";
 import type { CurrentTrafficFigures } from "../../../telemetry/core/recent-traffic.ts";
 import type { RequestStats } from "../../../telemetry/core/request-stats.ts";
@@ -29,13 +30,16 @@ export interface ListedService
   readonly externalEndpoints?: ServiceRow["externalEndpoints"];
 }
 
-export function trafficPage(
+/** The costs of one row of figures and of one service's trend, relative to a typical item of `EventLoopPacer`. */
+const FIGURES_COST = 2;
+const TREND_COST = 5;
+
+export async function trafficPage(
   traffic: MeshTraffic,
   services: readonly ListedService[],
-): HttpAnswer<AdminPages["traffic"]> {
-  const { clock } = traffic;
-  const nowMs = clock.nowMs();
-  const body = services.map((service) => {
+): Promise<HttpAnswer<AdminPages["traffic"]>> {
+  const rowOf = (service: ListedService): ServiceRow => {
+    const nowMs = traffic.clock.nowMs();
     const { key, namespace, name, records, states, defaults, region, importProblem } = service;
     const stats = traffic.of(key);
     return {
@@ -53,31 +57,37 @@ export function trafficPage(
       ...(stats && figuresAsJson(stats.figures(nowMs))),
       callers: callersAsJson(stats, nowMs),
     };
-  });
-  return { status: 200, body: { services: body } };
+  };
+  const rows = await new EventLoopPacer().map(
+    services,
+    rowOf,
+    (_, { callers }) => (1 + callers.length) * FIGURES_COST,
+  );
+  return { status: 200, body: { services: rows } };
 }
 
 /**
  * Serves `/traffic?service=NAME`: one service's statistics by endpoint, caller and operation, and its history as rows
  * of `[Unix seconds, requests per second, failure ratio, p50 ms, p99 ms]`. The rate is `null` where it is unknown.
  */
-export function serviceTrafficPage(
+export async function serviceTrafficPage(
   traffic: MeshTraffic,
   key: ServiceKey,
-): HttpAnswer<AdminPages["traffic?"]> {
+): Promise<HttpAnswer<AdminPages["traffic?"]>> {
   const { clock } = traffic;
-  const nowMs = clock.nowMs();
   const stats = traffic.of(key);
+  const rowOf = (id: string) =>
+    (stats?.endpoints(clock.nowMs(), [id]) ?? []).map((one) => ({ id, ...figuresAsJson(one) }));
+  const ids = stats?.endpointIds() ?? [];
+  const endpoints = (await new EventLoopPacer().map(ids, rowOf, FIGURES_COST)).flat();
+  const nowMs = clock.nowMs();
   const bootMs = clock.wallMs() - nowMs;
   const rows = (steps: "fine" | "coarse") =>
     (stats?.[steps].points(nowMs) ?? []).map((point) => asRow(point, bootMs));
   return {
     status: 200,
     body: {
-      endpoints: (stats?.endpoints(nowMs) ?? []).map((one) => ({
-        id: one.id,
-        ...figuresAsJson(one),
-      })),
+      endpoints,
       callers: callersAsJson(stats, nowMs),
       operations: (stats?.operations(nowMs) ?? []).map(({ name, requests: of }) => ({
         name,
@@ -125,20 +135,21 @@ function connectionsAsJson({ open, closes, ...rates }: ConnectionStats): Connect
 const STEPS = 6;
 
 /** Serves `/trends`: each active service's request rate and failure ratio for every minute of the last hour. */
-export function trendsPage(
+export async function trendsPage(
   store: TrafficStore,
   clock: Clock,
   services: readonly ListedService[],
-): HttpAnswer<AdminPages["trends"]> {
-  const nowMs = clock.nowMs();
-  const trends = services.map(({ key }) => {
+): Promise<HttpAnswer<AdminPages["trends"]>> {
+  const trendOf = ({ key }: ListedService) => {
+    const nowMs = clock.nowMs();
     const steps = store.of(key, nowMs)?.coarse.points(nowMs) ?? [];
     const minutes: ReturnType<typeof minuteOf>[] = [];
     for (let end = steps.length; end > 0; end -= STEPS) {
       minutes.unshift(minuteOf(steps.slice(Math.max(0, end - STEPS), end)));
     }
     return [key, minutes] as const;
-  });
+  };
+  const trends = await new EventLoopPacer().map(services, trendOf, TREND_COST);
   return { status: 200, body: Object.fromEntries(trends.filter(([, all]) => all.length > 0)) };
 }
 

@@ -69,9 +69,12 @@ export class EndpointIndex {
       this.#remove(entries, endpoint.id);
       this.#add(entries, view, endpoint);
     });
-    await pace.each<{ readonly id: string }>(delta?.removals ?? entries.values(), ({ id }) => {
-      if (!ids.has(id)) this.#remove(entries, id);
-    });
+    await pace.each<{ readonly id: string }, void>(
+      delta?.removals ?? entries.values(),
+      ({ id }) => {
+        if (!ids.has(id)) this.#remove(entries, id);
+      },
+    );
     if (size === 0) this.#services.delete(view);
     else this.#services.set(view, { version, entries });
   }

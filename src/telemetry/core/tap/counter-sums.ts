@@ -9,17 +9,25 @@ import type {
 
 /** Subtracts two readings of one agent process. `begun` becomes a rate, so that it can be summed over agents. */
 export function counterDeltas(before: TrafficCounters, after: TrafficCounters): ServiceCounters[] {
-  const seconds = (after.atMs - before.atMs) / 1_000;
+  return after.services.map(deltaOfService(before, after));
+}
+
+/** Returns the function that computes one service of `counterDeltas` from its counters in `after`. */
+export function deltaOfService(
+  before: TrafficCounters,
+  after: TrafficCounters,
+): (service: ServiceCounters) => ServiceCounters {
   const former = new Map(before.services.map((service) => [service.service, service]));
-  return after.services.map((service) => {
+  return ({ atMs = after.atMs, ...service }) => {
     const then = former.get(service.service);
+    const seconds = (atMs - (then?.atMs ?? before.atMs)) / 1_000;
     const processes = new Map(then?.endpoints.map((one) => [processOf(one), one]));
     const endpoints = service.endpoints.map((one) => ({
       ...one,
       ...change(processes.get(processOf(one)), one, seconds),
     }));
     return { ...service, ...change(then, service, seconds), endpoints };
-  });
+  };
 }
 
 /** Sums counters by service and by instance process. Keeps the first weight and the first ejection reason. */

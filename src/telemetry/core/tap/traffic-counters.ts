@@ -30,6 +30,8 @@ export interface AttemptCounters {
 export interface ServiceCounters extends AttemptCounters {
   /** `namespace/service`. */
   readonly service: string;
+  /** When this service was read, because a long page is read in slices. Default: the time of the page. */
+  readonly atMs?: number | undefined;
   readonly ejections: number;
   readonly endpoints: readonly EndpointCounters[];
 }
