@@ -66,6 +66,7 @@ export async function trackWeirAlarms(
 export async function startAlertPrometheus(
   stage: Stage,
   scrapes: readonly object[],
+  evaluationSeconds: number = 1,
 ): Promise<Prometheus> {
   const shipped = readFileSync(repositoryFile("packaging/prometheus/alerts.yml"), "utf8");
   const document = parse(shipped.replaceAll("[5m]", `[${MAX_FOR_SECONDS}s]`)) as {
@@ -81,7 +82,7 @@ export async function startAlertPrometheus(
   const rules = join(stage.directory, "alerts.yml");
   writeFileSync(rules, JSON.stringify(document));
   const config = {
-    global: { scrape_interval: "1s", evaluation_interval: "1s" },
+    global: { scrape_interval: "1s", evaluation_interval: `${evaluationSeconds}s` },
     rule_files: [rules],
     scrape_configs: scrapes,
   };

@@ -70,7 +70,8 @@ export function runOutcomesScenario(
     // The run has about 20,000 series, and scraping them every second would overload a small machine.
     const target = { scrape_interval: "3s", static_configs: [{ targets: [mesh.admin] }] };
     const scrape = { job_name: "weir", authorization: { credentials: mesh.token }, ...target };
-    const prometheus = await startAlertPrometheus(stage, [scrape]);
+    // Each of a hundred firing alerts runs a query for its text. Once a second, those would take half a core from the load.
+    const prometheus = await startAlertPrometheus(stage, [scrape], scale.isSmall ? 1 : 10);
     const steady = clients.filter(({ cell }) => cell.shape === "steady");
     await load(steady, 3_000, async () => {
       await waitUntil(
