@@ -18,6 +18,7 @@ async function aFollower(wallMs: () => number = Date.now) {
   const clock = Object.assign(new FakeClock(), { wallMs });
   const seen = new Map<string, (Container & { stop: ContainerStop | undefined }) | undefined>();
   const proc = new FakeProc();
+  const exits: unknown[] = [];
   const follower = new EngineFollower({
     processes: new HostProcesses(proc.root),
     engine: new DockerEngine(fake.socketPath),
@@ -25,6 +26,7 @@ async function aFollower(wallMs: () => number = Date.now) {
     log: quietLog,
     onChange: (id, container, signals) =>
       seen.set(id, container && { ...container, stop: findStop(container, signals, wallMs()) }),
+    onExit: (_, { code, outOfMemoryAtMs }) => exits.push([code, outOfMemoryAtMs !== undefined]),
   });
   onTestFinished(() => {
     follower.stop();
@@ -34,7 +36,7 @@ async function aFollower(wallMs: () => number = Date.now) {
   web.playSilently("create", "start", "healthy");
   const sees = (expected: object): Promise<void> =>
     waitUntil(() => expect(seen.get(web.id)).toMatchObject(expected));
-  return { fake, proc, seen, clock, follower, web, sees };
+  return { fake, proc, seen, clock, follower, web, sees, exits };
 }
 
 test.each<[RecordedStep, number, Partial<Container>]>([
@@ -82,6 +84,20 @@ test("no stop signal is owed after an exit, because it would reach the restarted
   fake.lostActions = ["kill", "die"];
   web.play("exit");
   await sees({ address: "", stop: undefined });
+});
+
+test("a lack of memory after a restart is not blamed on the earlier exit", async () => {
+  const { follower, web, exits } = await aFollower();
+  await follower.start();
+  web.emit("die", { exitCode: "3" });
+  web.emit("start");
+  web.emit("oom");
+  web.emit("die", { exitCode: "137" });
+  await waitUntil(() => expect(exits.at(-1)).toEqual([137, true]));
+  expect(exits).toEqual([
+    [3, false],
+    [137, true],
+  ]);
 });
 
 test("a stop that began minutes before the agent started is completed within a long grace period", async () => {

@@ -7,8 +7,10 @@ import {
 } from "../../../../test/support/check/modelled-mesh.ts";
 import { aRegisterInput } from "../../../../test/support/control-plane/control-plane.ts";
 import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
+import { aLeaseKey } from "../../../../test/support/registry/builders.ts";
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { SUCCESS_RESULT } from "../../../shared/core/request-outcome.ts";
+import { EMPTY_STATUS } from "../../../shared/core/status-report.ts";
 import { NO_CONNECTIONS } from "../../../telemetry/core/connection-counts.ts";
 
 const MACHINES = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"] as const;
@@ -66,6 +68,25 @@ test("a failing dependency comes first, names its victims, and sends the only al
   expect(mesh.sent).toMatchObject([
     { subject: "rates", what: expect.stringContaining("This affects web, checkout.") },
   ]);
+});
+
+test("the advice after a crash is to start the application again, not to add an instance", async () => {
+  const { mesh } = await aMesh({ web: [] });
+  const input = aRegisterInput({ id: "a" });
+  mesh.plane.replica.register(input);
+  await mesh.run(1);
+  void mesh.plane.replica.deregister(aLeaseKey("a"));
+  const { registrationId } = input.instance;
+  const exit = { code: 3, signal: "" };
+  const instances = [{ service: "default/orders", instanceId: "a", registrationId, exit }];
+  mesh.plane.statusReports.open("agent", "run").report({ ...EMPTY_STATUS, instances, sequence: 1 });
+  await mesh.run(5);
+  expect((await mesh.findings()).find(({ subject }) => subject === "orders")).toMatchObject({
+    what: expect.stringMatching(
+      /The instance a crashed .* ago: the application exited with code 3/,
+    ),
+    fix: expect.stringMatching(/^weir endpoints orders .* started it again$/),
+  });
 });
 
 test("the victims on shared agents follow their cause, and the text admits the doubt", async () => {
