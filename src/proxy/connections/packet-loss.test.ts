@@ -21,7 +21,7 @@ function aMeter() {
   let nowMs = 0;
   const sample = (afterMs = 1_000) => {
     nowMs += afterMs;
-    return [...meter.latest(nowMs).values()];
+    return ["10.0.0.2", "10.0.0.3"].flatMap((address) => meter.take(address, nowMs) ?? []);
   };
   return { open, sample, readings: () => readings };
 }
@@ -34,7 +34,7 @@ test("an address is reported from its first loss until two minutes after its las
   second.counts.dataSent = 2;
   sound.counts.dataSent = 50;
   expect(sample()).toEqual([{ ...PATH, sent: 10, lost: 2 }]);
-  expect(sample(0)).toEqual([{ ...PATH, sent: 10, lost: 2 }]);
+  expect(sample(0), "a second service at the address reports nothing").toEqual([]);
   const later = Array.from({ length: 130 }, () => {
     first.counts.dataSent++;
     return sample();

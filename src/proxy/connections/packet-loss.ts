@@ -35,13 +35,18 @@ export class PacketLossMeter {
     socket.on("close", () => this.#sockets.delete(socket));
   }
 
-  /** Returns the packets between the last two samples, by address. It lists only addresses with a recent loss. */
-  latest(nowMs: number): Map<string, PacketCounts> {
+  /**
+   * Returns the packets to an address between the last two samples, if the address had a recent loss. Each count is
+   * returned once, so that only one service reports it.
+   */
+  take(address: string, nowMs: number): PacketCounts | undefined {
     if (nowMs - this.#sampledAtMs >= SAMPLE_MS) {
       this.#sampledAtMs = nowMs;
       this.#sample = this.#takeSample(nowMs);
     }
-    return this.#sample;
+    const counts = this.#sample.get(address);
+    this.#sample.delete(address);
+    return counts;
   }
 
   #takeSample(nowMs: number): Map<string, PacketCounts> {

@@ -119,15 +119,11 @@ export function withoutOperations(traffic: ServiceTraffic): ServiceTraffic {
   return { ...traffic, requests: rows.all };
 }
 
-/** Removes and returns the packets to the endpoints' addresses, so that only one service reports them. */
 function takePackets(loads: ReadonlySet<EndpointLoad>): PacketCounts[] {
-  const packets = PACKET_LOSS.latest(performance.now());
-  if (packets.size === 0) return [];
-  return [...loads].flatMap(({ endpoint: { address } }) => {
-    const counts = packets.get(address.value);
-    packets.delete(address.value);
-    return counts ?? [];
-  });
+  const nowMs = performance.now();
+  return [...loads].flatMap(
+    ({ endpoint }) => PACKET_LOSS.take(endpoint.address.value, nowMs) ?? [],
+  );
 }
 
 function isEncrypted({ candidates, transport }: UpstreamService): boolean {

@@ -23,12 +23,13 @@ export class PacketLosses {
 
   record({ from, address: to, sent, lost }: PacketCounts, nowMs: number): void {
     const newRow = (): LossRow => ({ from, to, counter: new StreakCounter(), usedAtMs: nowMs });
-    const row = admitRow(this.#rows, `${from} ${to}`, lost > 0, LIMITS, newRow);
+    const key = `${from} ${to}`;
+    const row = admitRow(this.#rows, key, lost > 0, LIMITS, newRow);
     if (row === undefined) return;
     row.counter.add(lost, sent, nowMs);
     // Background loss ends its streak at once, and must not keep its row.
-    if (row.counter.read(nowMs).bad === 0) this.#rows.delete(`${from} ${to}`);
-    else row.usedAtMs = nowMs;
+    if (row.counter.isOpen(nowMs)) row.usedAtMs = nowMs;
+    else this.#rows.delete(key);
   }
 
   read(nowMs: number): LossEvidence[] {

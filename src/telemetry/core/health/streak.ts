@@ -70,7 +70,7 @@ export class StreakCounter {
 
   read(nowMs: number): Streak {
     const weight = this.#weightAt(nowMs);
-    if (!this.#isOpen(nowMs)) return { ...NO_STREAK, total: this.#total, weight };
+    if (!this.isOpen(nowMs)) return { ...NO_STREAK, total: this.#total, weight };
     return {
       bad: this.#bad,
       total: this.#total,
@@ -82,7 +82,7 @@ export class StreakCounter {
   }
 
   #addBad(bad: number, nowMs: number): void {
-    if (!this.#isOpen(nowMs)) {
+    if (!this.isOpen(nowMs)) {
       [this.#bad, this.#total, this.#badSeconds, this.#badRun] = [0, 0, 0, 0];
       this.#firstAtMs = nowMs;
     }
@@ -104,7 +104,7 @@ export class StreakCounter {
     this.#firstAtMs = this.#badRunAtMs;
   }
 
-  #isOpen(nowMs: number): boolean {
+  isOpen(nowMs: number): boolean {
     return this.#bad > 0 && nowMs - this.#lastAtMs <= ALARM_WINDOW_MS;
   }
 
