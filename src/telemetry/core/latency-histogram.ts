@@ -50,7 +50,8 @@ export function addLatencies(sum: LatencySum, more: LatencyHistogram): void {
 
 /** Adds `counts` to `sums` bucket by bucket, and returns `sums`. */
 export function addBuckets(sums: number[], counts: readonly number[]): number[] {
-  while (sums.length < counts.length) sums.push(0);
+  // `push` would reserve half as much room again, in each of a fleet's many histograms.
+  if (sums.length < counts.length) sums.length = counts.length;
   for (let i = 0; i < counts.length; i++) sums[i] = (sums[i] ?? 0) + (counts[i] ?? 0);
   return sums;
 }
@@ -141,8 +142,14 @@ export function toWholeBuckets(halves: readonly number[]): {
   latencyLower: number[];
 } {
   const length = halves.length === 0 ? 0 : (halves.length >> 1) + 1;
-  const latencyLower = Array.from({ length }, (_, i) => halves[2 * i - 1] ?? 0);
-  return { latency: latencyLower.map((lower, i) => lower + (halves[2 * i] ?? 0)), latencyLower };
+  const [latency, latencyLower] = [new Array<number>(length), new Array<number>(length)];
+  for (let i = 0; i < length; i++) {
+    // Reading index -1 would look up a property by name, which is slow.
+    const lower = i === 0 ? 0 : (halves[2 * i - 1] ?? 0);
+    latencyLower[i] = lower;
+    latency[i] = lower + (halves[2 * i] ?? 0);
+  }
+  return { latency, latencyLower };
 }
 
 /**

@@ -2,6 +2,7 @@ import { AttemptCounter, type AttemptCounts } from "./attempt-counter.ts";
 import type { ConnectionCounts } from "./connection-counts.ts";
 import { addLatencies, type Percentiles, percentilesOf } from "./latency-histogram.ts";
 import { type ConnectionStats, RecentConnectionStats } from "./recent-connections.ts";
+import { ReportSpread } from "./report-spread.ts";
 import {
   addResult,
   mainCausesOf,
@@ -58,6 +59,11 @@ class AttemptSlice extends AttemptCounter {
   }
 }
 
+/** Measures the size of a report. The gauges count too, because an instance that hangs or is ejected ends no attempts. */
+function activityOf({ succeeded, failed, cancelled }: AttemptCounts, gauges: Gauges): number {
+  return succeeded + failed + cancelled + gauges.inFlight + gauges.ejectedBy;
+}
+
 const ATTEMPTS = { ...STATS_WINDOW, newSlice: (): AttemptSlice => new AttemptSlice() };
 const REQUESTS = {
   ...STATS_WINDOW,
@@ -78,6 +84,7 @@ export class RecentTrafficStats {
   #firstAttemptAtMs: number | undefined;
   #requests: SlidingWindow<RequestSum> | undefined;
   #connections: RecentConnectionStats | undefined;
+  #spread: ReportSpread | undefined;
 
   /** @param sinceMs when the counting began for the service */
   constructor(sinceMs: number, gaps: Gaps) {
@@ -85,10 +92,14 @@ export class RecentTrafficStats {
     this.#sinceMs = sinceMs;
   }
 
-  addAttempts(counts: AttemptCounts, gauges: Gauges, nowMs: number): void {
+  /** @param seconds the time that the counts cover, which also applies to the requests of the same report */
+  addAttempts(counts: AttemptCounts, gauges: Gauges, nowMs: number, seconds: number = 1): void {
     // The first report covers the preceding second.
     this.#firstAttemptAtMs ??= nowMs - 1_000;
     this.#attempts.current(nowMs).addWithGauges(counts, gauges);
+    if (seconds === 1) return;
+    this.#spread ??= new ReportSpread();
+    this.#spread.add(activityOf(counts, gauges), seconds, nowMs);
   }
 
   addRequests(row: RequestCount, nowMs: number): void {
@@ -113,11 +124,19 @@ export class RecentTrafficStats {
 
   requestStats(nowMs: number): RequestStats {
     const seconds = this.#requests?.seconds(nowMs, this.#sinceMs, this.#gaps) ?? 1;
-    return requestStatsOf(this.#requests?.slices(nowMs) ?? [], seconds);
+    return requestStatsOf(this.#requests?.slices(nowMs) ?? [], seconds * this.#excess(nowMs));
+  }
+
+  #excess(nowMs: number): number {
+    if (this.#spread === undefined) return 1;
+    const slices = this.#attempts.slices(nowMs);
+    const added = slices.reduce((sum, slice) => sum + activityOf(slice, slice), 0);
+    return this.#spread.excess(added, this.#attempts.startMs(nowMs), nowMs);
   }
 
   #attemptStats(nowMs: number): TrafficStats {
-    const seconds = this.#attempts.seconds(nowMs, this.#firstAttemptAtMs ?? nowMs, this.#gaps);
+    const sinceMs = this.#firstAttemptAtMs ?? nowMs;
+    const seconds = this.#attempts.seconds(nowMs, sinceMs, this.#gaps) * this.#excess(nowMs);
     const sum = new AttemptSlice();
     for (const slice of this.#attempts.slices(nowMs)) sum.addWithGauges(slice, slice);
     return {

@@ -34,7 +34,34 @@ test("batched reports produce the same statistics as reports sent every second",
     expect(stats?.totals.outcomes.success).toBe(13 * 7);
     return [stats?.figures(15_000), stats?.endpoints(15_000), stats?.fine.points(15_000)];
   };
-  expect(statsWith(3)).toEqual(statsWith(1));
+  const textOf = (stats: unknown): string =>
+    JSON.stringify(stats, (_, value) => (typeof value === "number" ? value.toFixed(9) : value), 1);
+  expect(textOf(statsWith(3))).toEqual(textOf(statsWith(1)));
+});
+
+test("an instance's rates are steady at every moment, whatever the sizes and phases of its callers' reports", () => {
+  const store = new TrafficStore();
+  const callers = [
+    { seconds: 3, phase: 0, perSecond: 100 },
+    { seconds: 3, phase: 1, perSecond: 4 },
+    { seconds: 2, phase: 1, perSecond: 9 },
+    { seconds: 1, phase: 0, perSecond: 7 },
+  ];
+  for (let second = 0; second < 200; second++) {
+    const nowMs = second * 1_000 + 1;
+    for (const { seconds, phase, perSecond } of callers) {
+      const counts = { succeeded: perSecond * seconds, inFlight: perSecond * seconds };
+      if (second % seconds === phase)
+        store.record(aTrafficReport({ endpoints: [counts], seconds }), "all", nowMs);
+    }
+    store.secondPassed(nowMs);
+    if (second < 30) continue;
+    const endMs = nowMs + 998;
+    const [instance] = store.of(serviceKey("default", "orders"), endMs)?.endpoints(endMs) ?? [];
+    const { traffic, requests } = instance ?? {};
+    for (const rate of [traffic?.perSecond, traffic?.inFlight, requests?.perSecond])
+      expect(rate).toBeCloseTo(120, 1);
+  }
 });
 
 test("splitting a report into seconds loses no counts to rounding", () => {

@@ -1,10 +1,27 @@
+import { NO_ATTEMPTS } from "./attempt-counter.ts";
 import { combineConnections } from "./connection-counts.ts";
 import type { LatencyHistogram } from "./latency-histogram.ts";
-import type { OutboundTraffic } from "./traffic-report.ts";
+import { RequestRows } from "./request-rows.ts";
+import { ALL_INSTANCES, type EndpointTraffic, type OutboundTraffic } from "./traffic-report.ts";
+import { EndpointSum } from "./traffic-tally.ts";
+
+/** Adds up the rows of a report's instances. Connections keep their rows, because each second must count the open ones. */
+export function sumOfInstances(report: OutboundTraffic): OutboundTraffic {
+  const requests = new RequestRows();
+  for (const row of report.requests) requests.add(row, ALL_INSTANCES);
+  const sum = new EndpointSum(ALL_INSTANCES);
+  const endpoints: EndpointTraffic[] = [sum];
+  for (const endpoint of report.endpoints) {
+    sum.addEndpoint(endpoint);
+    const { id, connections } = endpoint;
+    if (connections) endpoints.push({ ...NO_ATTEMPTS, id, inFlight: 0, ejectedBy: 0, connections });
+  }
+  sum.connections = undefined;
+  return { ...report, endpoints, requests: requests.all };
+}
 
 /**
- * Returns one second of a report. The parts have integer counts that add up to the report's counts. A replica does this for
- * the rows of the whole fleet, so it avoids object spreads, which are slow.
+ * Returns one second of a report. The parts have integer counts that add up to the report's counts.
  * @param index counts from 0
  */
 export function secondOfReport(report: OutboundTraffic, index: number): OutboundTraffic {

@@ -79,6 +79,20 @@ export class ServiceTrafficStats {
     this.#all = this.#newPart();
   }
 
+  /** Records the attempts and requests of each instance. The report may cover several seconds. */
+  recordInstances({ endpoints, requests, seconds, late }: OutboundTraffic, nowMs: number): void {
+    this.heardAtMs = nowMs;
+    if (late !== undefined) return;
+    for (const row of endpoints) {
+      if (row.id === ALL_INSTANCES) this.#summedAtMs = nowMs;
+      else this.#endpoints.use(row.id, this.#newPart, nowMs)?.addAttempts(row, row, nowMs, seconds);
+    }
+    for (const row of requests)
+      if (row.endpoint !== ALL_INSTANCES)
+        this.#endpoints.use(row.endpoint, this.#newPart, nowMs)?.addRequests(row, nowMs);
+  }
+
+  /** Records all the rest of a report, which covers one second unless it is late. */
   record(traffic: OutboundTraffic, exported: MetricsExportScope, nowMs: number): void {
     this.heardAtMs = nowMs;
     if (traffic.late !== undefined) {
@@ -206,11 +220,6 @@ export class ServiceTrafficStats {
       sum.add(endpoint);
       inFlight += endpoint.inFlight;
       retried = withResults(retried, endpoint.retried);
-      if (endpoint.id === ALL_INSTANCES) this.#summedAtMs = nowMs;
-      else
-        this.#endpoints
-          .use(endpoint.id, this.#newPart, nowMs)
-          ?.addAttempts(endpoint, endpoint, nowMs);
     }
     // Requests that found no endpoint count as failures, because their clients saw an error.
     sum.failed += traffic.unavailable;
@@ -240,8 +249,6 @@ export class ServiceTrafficStats {
 
   #addRequests(operation: string, row: RequestCount, nowMs: number): void {
     this.#all.addRequests(row, nowMs);
-    if (row.endpoint !== ALL_INSTANCES)
-      this.#endpoints.use(row.endpoint, this.#newPart, nowMs)?.addRequests(row, nowMs);
     if (operation === "") return;
     const recent = this.#operations.getOrInsertComputed(operation, this.#newPart);
     recent.addRequests(row, nowMs);

@@ -83,7 +83,7 @@ function keyOf({ namespace, service }: ServiceTraffic): ServiceKey {
   return serviceKey(namespace, service);
 }
 
-/** The rows of callers are recorded once for each second that they cover. */
+/** With reports of several seconds, only a part of the callers reports in each second, and all their rows are kept. */
 function costOf({ isServed, late, seconds, endpoints, requests }: ServiceTraffic): number {
   return (ROWS_PER_SUM + endpoints.length + requests.length) * (isServed || late ? 1 : seconds);
 }

@@ -2,10 +2,18 @@ import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import type { RowDropsOf } from "./bounded-table.ts";
 import { CallerStatsStore } from "./caller-stats-store.ts";
 import { isOutdated } from "./late-reports.ts";
-import { secondOfReport } from "./report-parts.ts";
+import { secondOfReport, sumOfInstances } from "./report-parts.ts";
 import { type MetricsExportScope, ServiceTrafficStats } from "./service-traffic-stats.ts";
 import type { OutboundTraffic, Period, ServiceTraffic } from "./traffic-report.ts";
 import { UnknownServiceTracker } from "./unknown-services.ts";
+
+/** A report of several seconds that is not completely recorded. A part is made when it is due, so that it dies young. */
+interface UpcomingReport {
+  readonly traffic: OutboundTraffic;
+  readonly stats: ServiceTrafficStats;
+  readonly exported: MetricsExportScope;
+  second: number;
+}
 
 /** A service's statistics expire after this long without traffic. Its metrics remain. */
 const HISTORY_MS = 3_610_000;
@@ -17,11 +25,10 @@ export class TrafficStore {
   /** The callers that inbound listeners have seen. Callers are kept much longer than the traffic statistics. */
   readonly callers: CallerStatsStore;
   readonly unknown = new UnknownServiceTracker();
-  /** Each observer receives the traffic that callers saw, in reports of one second. A late report may cover more. */
+  /** Each observer receives the traffic that callers saw. In a large fleet, a report covers several seconds. */
   readonly observers = new Set<(traffic: OutboundTraffic, nowMs: number) => void>();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
-  /** The multi-second reports that are not completely recorded. A part is made when it is due, so that it dies young. */
-  #upcoming: { traffic: OutboundTraffic; exported: MetricsExportScope; second: number }[] = [];
+  #upcoming: UpcomingReport[] = [];
   readonly #dropsOf: RowDropsOf | undefined;
 
   constructor(dropsOf?: RowDropsOf) {
@@ -35,16 +42,14 @@ export class TrafficStore {
       this.callers.record(traffic, nowMs);
       return;
     }
-    if (traffic.seconds > 1 && traffic.late === undefined) {
-      this.#upcoming.push({ traffic, exported, second: 0 });
-      return;
-    }
     const key = serviceKey(traffic.namespace, traffic.service);
     const stats = this.#services.getOrInsertComputed(
       key,
       () => new ServiceTrafficStats(nowMs, this.#dropsOf?.(key)),
     );
-    stats.record(traffic, exported, nowMs);
+    stats.recordInstances(traffic, nowMs);
+    if (traffic.seconds === 1 || traffic.late !== undefined) stats.record(traffic, exported, nowMs);
+    else this.#upcoming.push({ traffic: sumOfInstances(traffic), stats, exported, second: 0 });
     if (!isOutdated(traffic)) for (const observe of this.observers) observe(traffic, nowMs);
   }
 
@@ -56,7 +61,7 @@ export class TrafficStore {
   /** Records the next part of each report that covers several seconds, so that steady traffic has steady rates and charts. */
   secondPassed(nowMs: number): void {
     for (const one of this.#upcoming)
-      this.record(secondOfReport(one.traffic, one.second++), one.exported, nowMs);
+      one.stats.record(secondOfReport(one.traffic, one.second++), one.exported, nowMs);
     this.#upcoming = this.#upcoming.filter(({ traffic, second }) => second < traffic.seconds);
   }
 

@@ -1,4 +1,5 @@
 import { wasHandledByService } from "../../shared/core/request-outcome.ts";
+import { NO_ATTEMPTS } from "./attempt-counter.ts";
 import { scaleCounts } from "./request-rows.ts";
 import { totalResultCount } from "./request-stats.ts";
 import { SlidingWindow } from "./sliding-window.ts";
@@ -24,16 +25,7 @@ interface ReceivedTrafficReport {
 /** Traffic that no caller reported. `isOwn`: an agent of this replica counted it. */
 type Unreported = OutboundTraffic & { readonly isOwn: boolean };
 
-const NOTHING = {
-  succeeded: 0,
-  clientErrors: 0,
-  failed: 0,
-  cancelled: 0,
-  inFlight: 0,
-  ejectedBy: 0,
-  latency: [],
-  latencySumMs: 0,
-};
+const NOTHING = { ...NO_ATTEMPTS, inFlight: 0, ejectedBy: 0 };
 
 /** Requests that callers reported, and that are not matched with an instance's report yet. */
 interface Unmatched {

@@ -258,8 +258,8 @@ export const trafficCodec: TrafficCodec = {
   },
 };
 
-function withoutEmptyEnd(counts: ArrayLike<number>): number[] {
+function withoutEmptyEnd(counts: readonly number[]): number[] {
   let length = counts.length;
   while (length > 0 && counts[length - 1] === 0) length--;
-  return Array.from({ length }, (_, i) => counts[i] ?? 0);
+  return counts.slice(0, length);
 }

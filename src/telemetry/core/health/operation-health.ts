@@ -75,7 +75,7 @@ export class OperationHealth {
     this.#toleratedShare = toleratedShare;
   }
 
-  /** @param rows the report of one second */
+  /** @param rows the rows of one report */
   record(rows: readonly RequestCount[], nowMs: number): void {
     const called: Operation[] = [];
     const countBefore = this.#requestCount;

@@ -95,10 +95,7 @@ export class ServiceHealth {
     this.#quickBuckets = halfBucketOf(thresholds.slow) - 1;
   }
 
-  /**
-   * @param traffic the report of one second
-   * @returns the instances that had bad attempts
-   */
+  /** @returns the instances that had bad attempts */
   record(traffic: OutboundTraffic, nowMs: number): readonly string[] {
     const { requests, endpoints } = traffic;
     let sum = NO_CONNECTIONS;
