@@ -28,7 +28,8 @@ const USUAL: HeapLimits = { youngBytes: 8 * 2 ** 20, growthPercent: 30 };
  */
 const WITH_BACKLOG: HeapLimits = { youngBytes: 32 * 2 ** 20, growthPercent: 100 };
 
-const V8_DEFAULTS: HeapLimits = { youngBytes: Number.POSITIVE_INFINITY, growthPercent: 0 };
+/** A replica's young generation has this size after start-up. Rarer collections would also keep more unused buffers. */
+const REPLICA: HeapLimits = { youngBytes: 32 * 2 ** 20, growthPercent: 50 };
 
 /** Frees the memory that only startup needed, which V8 would retain in a mostly idle process. Takes about 60 ms. */
 export function releaseStartMemory(): void {
@@ -53,23 +54,15 @@ export function limitHeapGrowth(admission: AdmissionQueues): void {
   });
 }
 
-/**
- * Keeps a replica's young generation at the size that it has after startup. A large import would double that size, and
- * the rarer collections would also leave more unused buffers allocated.
- * @returns a function that restores V8's defaults
- */
-export function limitYoungGeneration(): () => void {
-  const observer = followLimits(() => ({ ...V8_DEFAULTS, youngBytes: 32 * 2 ** 20 }));
-  return () => {
-    observer.disconnect();
-    applyLimits(V8_DEFAULTS, 0);
-  };
+/** Limits a replica's heap, which V8 would let grow to several times its live data. */
+export function limitReplicaHeap(): void {
+  followLimits(() => REPLICA);
 }
 
 /** @param limits gets the sizes of both generations, and the number of collections since its last call */
 function followLimits(
   limits: (youngBytes: number, oldBytes: number, collections: number) => HeapLimits,
-): PerformanceObserver {
+): void {
   const update = (collections: number): void => {
     const spaces = getHeapSpaceStatistics();
     const [young, old] = ["new_space", "old_space"].map((name) =>
@@ -79,9 +72,7 @@ function followLimits(
     applyLimits(limits(youngBytes, old?.space_size ?? 0, collections), youngBytes);
   };
   update(0);
-  const observer = new PerformanceObserver((list) => update(list.getEntries().length));
-  observer.observe({ type: "gc" });
-  return observer;
+  new PerformanceObserver((list) => update(list.getEntries().length)).observe({ type: "gc" });
 }
 
 /** After a full collection, V8 may release the idle semi-space. The size alone would then allow one doubling too many. */

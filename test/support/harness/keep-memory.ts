@@ -6,6 +6,4 @@ export function releaseStartMemory(): void {}
 
 export function limitHeapGrowth(): void {}
 
-export function limitYoungGeneration(): () => void {
-  return () => {};
-}
+export function limitReplicaHeap(): void {}

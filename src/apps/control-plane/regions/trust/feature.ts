@@ -3,7 +3,6 @@ import type { RegionView } from "../../../../gen/weir/v1/region.ts";
 import { MeshError } from "../../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../../shared/log/log.ts";
 import type { CleanupStack } from "../../../../shared/process/cleanup-stack.ts";
-import { limitYoungGeneration } from "../../../../shared/process/release-memory.ts";
 import { systemClock } from "../../../../shared/timing/system-clock.ts";
 import type { ClusterCa } from "../../identity/io/cluster-ca.ts";
 import type { Guard } from "../../rights/guard.ts";
@@ -75,7 +74,6 @@ export const regionTrust = {
     const parts = plane.features.open.regionTrust.link;
     if (parts === undefined || stateDir === undefined) return {};
     const link = new GrpcRegionLink(parts);
-    background.defer(limitHeapOnceJoined(parts.store));
     background.defer(link.start());
     if (peers !== undefined)
       background.defer(
@@ -85,20 +83,6 @@ export const regionTrust = {
     return {};
   },
 };
-
-/** A replica without regions keeps V8's defaults. @returns a stop function */
-function limitHeapOnceJoined(store: RegionTrustStore): () => void {
-  let restore: (() => void) | undefined;
-  const review = (): void => {
-    if (store.list().length > 0) restore ??= limitYoungGeneration();
-  };
-  const unsubscribe = store.onChange(review);
-  review();
-  return () => {
-    unsubscribe();
-    restore?.();
-  };
-}
 
 function linkPartsOf({
   ca,
