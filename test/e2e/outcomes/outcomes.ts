@@ -20,6 +20,9 @@ const REQUESTS_PER_SECOND = 10;
 
 const MEASURE_MS = 40_000;
 
+/** All clients have joined the steady load before the window of `weir stat` begins. */
+const TURNS_PER_CLIENT = 3;
+
 const BURST_SIZE = 12;
 
 /** The number of bursts, and of sparse requests. Half of the sparse requests fail, and a problem needs five failures. */
@@ -120,8 +123,9 @@ async function load<Result>(
   forMs: number,
   atEnd?: () => Promise<Result>,
 ): Promise<Result | undefined> {
-  const loop = new LoadLoop({ everyMs: 1_000 / REQUESTS_PER_SECOND }, () =>
-    Promise.all(clients.map((client) => client.next())),
+  // The clients join one by one. If all opened their connections at once, healthy requests would exceed the 1 s timeout.
+  const loop = new LoadLoop({ everyMs: 1_000 / REQUESTS_PER_SECOND }, (turn) =>
+    Promise.all(clients.slice(0, 1 + turn / TURNS_PER_CLIENT).map((client) => client.next())),
   );
   const result = await sleep(forMs)
     .then(atEnd)
