@@ -15,15 +15,6 @@ export interface AttemptCounts extends LatencyHistogram {
   readonly cancelled: number;
 }
 
-export const NO_ATTEMPTS: AttemptCounts = {
-  succeeded: 0,
-  clientErrors: 0,
-  failed: 0,
-  cancelled: 0,
-  latency: [],
-  latencySumMs: 0,
-};
-
 export class AttemptCounter implements AttemptCounts {
   succeeded = 0;
   clientErrors = 0;

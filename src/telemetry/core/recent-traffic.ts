@@ -10,6 +10,7 @@ import {
   type RequestSum,
   type ResultCount,
   requestStatsOf,
+  totalResultCount,
   withResults,
 } from "./request-stats.ts";
 import { type Gaps, SlidingWindow } from "./sliding-window.ts";
@@ -92,21 +93,20 @@ export class RecentTrafficStats {
     this.#sinceMs = sinceMs;
   }
 
-  /** @param seconds the time that the counts cover, which also applies to the requests of the same report */
-  addAttempts(counts: AttemptCounts, gauges: Gauges, nowMs: number, seconds: number = 1): void {
+  /** @param seconds the time that the counts cover */
+  addAttempts(counts: AttemptCounts, gauges: Gauges, nowMs: number, seconds: number): void {
     // The first report covers the preceding second.
     this.#firstAttemptAtMs ??= nowMs - 1_000;
     this.#attempts.current(nowMs).addWithGauges(counts, gauges);
-    if (seconds === 1) return;
-    this.#spread ??= new ReportSpread();
-    this.#spread.add(activityOf(counts, gauges), seconds, nowMs);
+    this.#noteSpread(activityOf(counts, gauges), seconds, nowMs);
   }
 
-  addRequests(row: RequestCount, nowMs: number): void {
+  addRequests(row: RequestCount, nowMs: number, seconds: number): void {
     this.#requests ??= new SlidingWindow(REQUESTS);
     const sum = this.#requests.current(nowMs);
     addResult(sum.results, row);
     addLatencies(sum, row);
+    this.#noteSpread(row.count, seconds, nowMs);
   }
 
   addConnections(counts: ConnectionCounts, nowMs: number): void {
@@ -127,10 +127,18 @@ export class RecentTrafficStats {
     return requestStatsOf(this.#requests?.slices(nowMs) ?? [], seconds * this.#excess(nowMs));
   }
 
+  #noteSpread(amount: number, seconds: number, nowMs: number): void {
+    if (seconds === 1) return;
+    this.#spread ??= new ReportSpread();
+    this.#spread.add(amount, seconds, nowMs);
+  }
+
   #excess(nowMs: number): number {
     if (this.#spread === undefined) return 1;
-    const slices = this.#attempts.slices(nowMs);
-    const added = slices.reduce((sum, slice) => sum + activityOf(slice, slice), 0);
+    let added = 0;
+    for (const slice of this.#attempts.slices(nowMs)) added += activityOf(slice, slice);
+    for (const { results } of this.#requests?.slices(nowMs) ?? [])
+      added += totalResultCount(results);
     return this.#spread.excess(added, this.#attempts.startMs(nowMs), nowMs);
   }
 

@@ -3,10 +3,7 @@ import { aTrafficReport, equalLatencies } from "../../../test/support/telemetry/
 import { serviceKey } from "../../shared/core/names.ts";
 import { NO_CONNECTIONS } from "./connection-counts.ts";
 import { ReportBatcher, reportIntervalSeconds } from "./report-batcher.ts";
-import { secondOfReport } from "./report-parts.ts";
-import type { OutboundTraffic } from "./traffic-report.ts";
 import { TrafficStore } from "./traffic-store.ts";
-import { TrafficTally } from "./traffic-tally.ts";
 import { UnreportedTrafficFinder } from "./unreported-traffic.ts";
 
 const connections = { ...NO_CONNECTIONS, open: 2, sentBytes: 100 };
@@ -31,7 +28,7 @@ test("batched reports produce the same statistics as reports sent every second",
       store.secondPassed(nowMs);
     }
     const stats = store.of(serviceKey("default", "orders"), 15_000);
-    expect(stats?.totals.outcomes.success).toBe(13 * 7);
+    expect(stats?.totals.outcomes.success).toBe((12 + seconds) * 7);
     return [stats?.figures(15_000), stats?.endpoints(15_000), stats?.fine.points(15_000)];
   };
   const textOf = (stats: unknown): string =>
@@ -65,10 +62,12 @@ test("an instance's rates are steady at every moment, whatever the sizes and pha
 });
 
 test("splitting a report into seconds loses no counts to rounding", () => {
-  const tally = new TrafficTally();
-  for (const second of [0, 1, 2])
-    tally.add(secondOfReport({ ...(REPORT as OutboundTraffic), seconds: 3 }, second));
-  expect(tally.take()).toEqual([REPORT]);
+  const store = new TrafficStore();
+  store.record({ ...REPORT, seconds: 3 }, "all", 0);
+  for (const nowMs of [0, 1_000, 2_000, 3_000]) store.secondPassed(nowMs);
+  const stats = store.of(serviceKey("default", "orders"), 4_000);
+  expect(stats?.fine.points(4_000).map(({ perSecond }) => perSecond)).toEqual([4, 2, 2, 0]);
+  expect(stats?.totals.connections(4_000)?.sentBytes).toBe(100);
 });
 
 test("ReportBatcher loses no counts when its batch interval is shortened", () => {

@@ -3,7 +3,8 @@ import { BoundedTable, type OnRowDropped } from "./bounded-table.ts";
 import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
 import { OperationNameLimiter } from "./operation-names.ts";
 import { type CurrentTrafficFigures, RecentTrafficStats } from "./recent-traffic.ts";
-import { attemptsFromRequests } from "./request-rows.ts";
+import { secondOfReport, type TimedCounts } from "./report-parts.ts";
+import { attemptsFromRequests, RequestRows } from "./request-rows.ts";
 import {
   type RequestStats,
   type ResultCount,
@@ -46,6 +47,15 @@ interface Caller {
   isEncrypted: boolean;
 }
 
+/** A report of several seconds, of which some are not recorded yet. */
+interface UpcomingReport {
+  readonly counts: TimedCounts;
+  readonly caller: RecentTrafficStats | undefined;
+  readonly exported: MetricsExportScope;
+  readonly seconds: number;
+  second: number;
+}
+
 /** The traffic to one service as its callers see it. It takes about 10 kB, plus 2 kB for each instance, caller and operation. */
 export class ServiceTrafficStats {
   readonly totals = new TrafficTotals();
@@ -61,6 +71,7 @@ export class ServiceTrafficStats {
   readonly #callers: BoundedTable<Caller>;
   readonly #names = new OperationNameLimiter();
   readonly #operations = new Map<string, RecentTrafficStats>();
+  #upcoming: UpcomingReport[] = [];
   #namesFreedAtMs: number;
   #ejectedAtMs = Number.NEGATIVE_INFINITY;
   /** When a replica last sent one row for all instances. The rows of the other replicas then lack its share. */
@@ -79,20 +90,6 @@ export class ServiceTrafficStats {
     this.#all = this.#newPart();
   }
 
-  /** Records the attempts and requests of each instance. The report may cover several seconds. */
-  recordInstances({ endpoints, requests, seconds, late }: OutboundTraffic, nowMs: number): void {
-    this.heardAtMs = nowMs;
-    if (late !== undefined) return;
-    for (const row of endpoints) {
-      if (row.id === ALL_INSTANCES) this.#summedAtMs = nowMs;
-      else this.#endpoints.use(row.id, this.#newPart, nowMs)?.addAttempts(row, row, nowMs, seconds);
-    }
-    for (const row of requests)
-      if (row.endpoint !== ALL_INSTANCES)
-        this.#endpoints.use(row.endpoint, this.#newPart, nowMs)?.addRequests(row, nowMs);
-  }
-
-  /** Records all the rest of a report, which covers one second unless it is late. */
   record(traffic: OutboundTraffic, exported: MetricsExportScope, nowMs: number): void {
     this.heardAtMs = nowMs;
     if (traffic.late !== undefined) {
@@ -105,18 +102,26 @@ export class ServiceTrafficStats {
     const attempts = this.#addAttempts(traffic, caller?.recent, nowMs);
     if (traffic.endpoints.some(({ ejectedBy }) => ejectedBy > 0)) this.#ejectedAtMs = nowMs;
     if (exported === "all") this.totals.attempts.add(attempts);
-    const connections = this.#addConnections(traffic, caller?.recent, nowMs);
-    if (connections && exported !== "none") this.totals.addConnections(connections, nowMs, false);
-    for (const row of traffic.requests) {
-      const operation = this.#names.admit(row.operation, row, row.count);
-      this.#addRequests(operation, row, nowMs);
-      caller?.recent.addRequests(row, nowMs);
-      if (exported !== "none") this.totals.addRequests(operation, row);
-    }
-    const requests = attemptsFromRequests(traffic.requests);
-    this.fine.add(requests, nowMs);
-    this.coarse.add(requests, nowMs);
+    const rows = this.#addRequests(traffic, caller?.recent, exported, nowMs);
     this.routes.record(traffic.routes, exported === "all", nowMs);
+    const endpoints = traffic.endpoints.filter(({ connections }) => connections !== undefined);
+    const counts = { requests: attemptsFromRequests(rows), endpoints };
+    const { seconds } = traffic;
+    if (seconds === 1) this.#addSecond(counts, caller?.recent, exported, nowMs);
+    else this.#upcoming.push({ counts, caller: caller?.recent, exported, seconds, second: 0 });
+  }
+
+  /**
+   * Records the next part of each report that covers several seconds, so that steady traffic has steady charts.
+   * @returns whether parts remain
+   */
+  secondPassed(nowMs: number): boolean {
+    for (const report of this.#upcoming) {
+      const part = secondOfReport(report.counts, report.seconds, report.second++);
+      this.#addSecond(part, report.caller, report.exported, nowMs);
+    }
+    this.#upcoming = this.#upcoming.filter(({ second, seconds }) => second < seconds);
+    return this.#upcoming.length > 0;
   }
 
   /** Notes that the statistics of a period lack `count` requests. */
@@ -220,37 +225,63 @@ export class ServiceTrafficStats {
       sum.add(endpoint);
       inFlight += endpoint.inFlight;
       retried = withResults(retried, endpoint.retried);
+      if (endpoint.id === ALL_INSTANCES) this.#summedAtMs = nowMs;
+      else
+        this.#endpoints
+          .use(endpoint.id, this.#newPart, nowMs)
+          ?.addAttempts(endpoint, endpoint, nowMs, traffic.seconds);
     }
     // Requests that found no endpoint count as failures, because their clients saw an error.
     sum.failed += traffic.unavailable;
     const gauges = { inFlight, ejectedBy: 0, retries: traffic.retries, retried };
-    this.#all.addAttempts(sum, gauges, nowMs);
-    caller?.addAttempts(sum, gauges, nowMs);
+    this.#all.addAttempts(sum, gauges, nowMs, traffic.seconds);
+    caller?.addAttempts(sum, gauges, nowMs, traffic.seconds);
     return sum;
   }
 
-  /** @returns the sum over all instances */
-  #addConnections(
-    traffic: OutboundTraffic,
+  #addSecond(
+    { requests, endpoints }: TimedCounts,
     caller: RecentTrafficStats | undefined,
+    exported: MetricsExportScope,
     nowMs: number,
-  ): ConnectionCounts | undefined {
+  ): void {
+    this.fine.add(requests, nowMs);
+    this.coarse.add(requests, nowMs);
     let sum: ConnectionCounts | undefined;
-    for (const { id, connections } of traffic.endpoints) {
+    for (const { id, connections } of endpoints) {
       if (connections === undefined) continue;
       sum = sumOfConnections(sum, connections);
       this.#endpoints.get(id)?.addConnections(connections, nowMs);
     }
-    if (sum === undefined) return undefined;
+    if (sum === undefined) return;
     this.#all.addConnections(sum, nowMs);
     caller?.addConnections(sum, nowMs);
-    return sum;
+    if (exported !== "none") this.totals.addConnections(sum, nowMs, false);
   }
 
-  #addRequests(operation: string, row: RequestCount, nowMs: number): void {
-    this.#all.addRequests(row, nowMs);
-    if (operation === "") return;
-    const recent = this.#operations.getOrInsertComputed(operation, this.#newPart);
-    recent.addRequests(row, nowMs);
+  /** @returns the sums over all instances */
+  #addRequests(
+    { requests, seconds }: OutboundTraffic,
+    caller: RecentTrafficStats | undefined,
+    exported: MetricsExportScope,
+    nowMs: number,
+  ): readonly RequestCount[] {
+    const sums = new RequestRows();
+    for (const row of requests) {
+      sums.add(row, ALL_INSTANCES);
+      if (row.endpoint !== ALL_INSTANCES)
+        this.#endpoints.use(row.endpoint, this.#newPart, nowMs)?.addRequests(row, nowMs, seconds);
+    }
+    for (const row of sums.all) {
+      const operation = this.#names.admit(row.operation, row, row.count);
+      this.#all.addRequests(row, nowMs, seconds);
+      caller?.addRequests(row, nowMs, seconds);
+      if (exported !== "none") this.totals.addRequests(operation, row);
+      if (operation !== "")
+        this.#operations
+          .getOrInsertComputed(operation, this.#newPart)
+          .addRequests(row, nowMs, seconds);
+    }
+    return sums.all;
   }
 }

@@ -2,18 +2,9 @@ import { type ServiceKey, serviceKey } from "../../shared/core/names.ts";
 import type { RowDropsOf } from "./bounded-table.ts";
 import { CallerStatsStore } from "./caller-stats-store.ts";
 import { isOutdated } from "./late-reports.ts";
-import { secondOfReport, sumOfInstances } from "./report-parts.ts";
 import { type MetricsExportScope, ServiceTrafficStats } from "./service-traffic-stats.ts";
 import type { OutboundTraffic, Period, ServiceTraffic } from "./traffic-report.ts";
 import { UnknownServiceTracker } from "./unknown-services.ts";
-
-/** A report of several seconds that is not completely recorded. A part is made when it is due, so that it dies young. */
-interface UpcomingReport {
-  readonly traffic: OutboundTraffic;
-  readonly stats: ServiceTrafficStats;
-  readonly exported: MetricsExportScope;
-  second: number;
-}
 
 /** A service's statistics expire after this long without traffic. Its metrics remain. */
 const HISTORY_MS = 3_610_000;
@@ -28,7 +19,8 @@ export class TrafficStore {
   /** Each observer receives the traffic that callers saw. In a large fleet, a report covers several seconds. */
   readonly observers = new Set<(traffic: OutboundTraffic, nowMs: number) => void>();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
-  #upcoming: UpcomingReport[] = [];
+  /** The services with reports of several seconds that are not completely recorded. */
+  readonly #withUpcoming = new Set<ServiceTrafficStats>();
   readonly #dropsOf: RowDropsOf | undefined;
 
   constructor(dropsOf?: RowDropsOf) {
@@ -47,9 +39,8 @@ export class TrafficStore {
       key,
       () => new ServiceTrafficStats(nowMs, this.#dropsOf?.(key)),
     );
-    stats.recordInstances(traffic, nowMs);
-    if (traffic.seconds === 1 || traffic.late !== undefined) stats.record(traffic, exported, nowMs);
-    else this.#upcoming.push({ traffic: sumOfInstances(traffic), stats, exported, second: 0 });
+    stats.record(traffic, exported, nowMs);
+    if (traffic.seconds > 1) this.#withUpcoming.add(stats);
     if (!isOutdated(traffic)) for (const observe of this.observers) observe(traffic, nowMs);
   }
 
@@ -58,11 +49,9 @@ export class TrafficStore {
     for (const stats of this.#services.values()) stats.addGap(period, nowMs);
   }
 
-  /** Records the next part of each report that covers several seconds, so that steady traffic has steady rates and charts. */
   secondPassed(nowMs: number): void {
-    for (const one of this.#upcoming)
-      one.stats.record(secondOfReport(one.traffic, one.second++), one.exported, nowMs);
-    this.#upcoming = this.#upcoming.filter(({ traffic, second }) => second < traffic.seconds);
+    for (const stats of this.#withUpcoming)
+      if (!stats.secondPassed(nowMs)) this.#withUpcoming.delete(stats);
   }
 
   /** Returns `undefined` for a service without traffic during the last hour. */

@@ -114,7 +114,7 @@ function newEndpointSum(id: string): EndpointSum {
   return new EndpointSum(id);
 }
 
-export class EndpointSum extends AttemptCounter implements EndpointTraffic {
+class EndpointSum extends AttemptCounter implements EndpointTraffic {
   readonly id: string;
   inFlight = 0;
   ejectedBy = 0;

@@ -1,5 +1,4 @@
 import { wasHandledByService } from "../../shared/core/request-outcome.ts";
-import { NO_ATTEMPTS } from "./attempt-counter.ts";
 import { scaleCounts } from "./request-rows.ts";
 import { totalResultCount } from "./request-stats.ts";
 import { SlidingWindow } from "./sliding-window.ts";
@@ -12,6 +11,7 @@ import {
   type RequestCount,
   type ServiceTraffic,
 } from "./traffic-report.ts";
+import { UnmatchedCount } from "./unmatched-count.ts";
 
 /** The maximum gap between a caller's and an instance's report. Each waits up to 1 s in an agent and 1 s in a replica. */
 const MAX_SKEW_MS = 3_000;
@@ -25,20 +25,30 @@ interface ReceivedTrafficReport {
 /** Traffic that no caller reported. `isOwn`: an agent of this replica counted it. */
 type Unreported = OutboundTraffic & { readonly isOwn: boolean };
 
-const NOTHING = { ...NO_ATTEMPTS, inFlight: 0, ejectedBy: 0 };
+const NOTHING = {
+  succeeded: 0,
+  clientErrors: 0,
+  failed: 0,
+  cancelled: 0,
+  inFlight: 0,
+  ejectedBy: 0,
+  latency: [],
+  latencySumMs: 0,
+};
 
-/** Requests that callers reported, and that are not matched with an instance's report yet. */
 interface Unmatched {
-  succeeded: number;
+  readonly succeeded: number;
   /** Failed plus cancelled requests, because a timeout is a failure at the caller but a cancellation at the instance. */
-  others: number;
-  inFlight: number;
+  readonly others: number;
 }
 
-/** What is kept of a caller's report about one instance. The histograms would take ten times the memory. */
-interface Sent extends Unmatched {
-  readonly atMs: number;
-  readonly hasConnections: boolean;
+/** What is kept of the callers' reports about one instance. The histograms would take ten times the memory. */
+class Sent {
+  readonly succeeded = new UnmatchedCount();
+  readonly others = new UnmatchedCount();
+  readonly inFlight = new UnmatchedCount();
+  atMs = Number.NEGATIVE_INFINITY;
+  connectionsAtMs = Number.NEGATIVE_INFINITY;
 }
 
 /**
@@ -46,8 +56,8 @@ interface Sent extends Unmatched {
  * the same time. A request that both sides report is therefore counted once.
  */
 export class UnreportedTrafficFinder {
-  /** The callers' reports by service and instance, oldest first. */
-  readonly #sent = new Map<string, Map<string, Sent[]>>();
+  /** The callers' reports by service and instance. */
+  readonly #sent = new Map<string, Map<string, Sent>>();
   #sweptAtMs = Number.NEGATIVE_INFINITY;
   #served: ReceivedTrafficReport[] = [];
   /** The longest report interval that agents have used recently. */
@@ -60,11 +70,14 @@ export class UnreportedTrafficFinder {
       this.#served.push({ traffic, atMs: nowMs, isOwn });
       return;
     }
-    const byId = this.#sent.getOrInsertComputed(keyOf(traffic), () => new Map<string, Sent[]>());
+    const byId = this.#sent.getOrInsertComputed(keyOf(traffic), () => new Map<string, Sent>());
     for (const { id, succeeded, failed, cancelled, inFlight, connections } of traffic.endpoints) {
-      const [others, hasConnections] = [failed + cancelled, connections !== undefined];
-      const sent = { succeeded, others, inFlight, atMs: nowMs, hasConnections };
-      if (byId.get(id)?.push(sent) === undefined) byId.set(id, [sent]);
+      const sent = byId.getOrInsertComputed(id, newSent);
+      sent.succeeded.add(succeeded, nowMs);
+      sent.others.add(failed + cancelled, nowMs);
+      sent.inFlight.add(inFlight, nowMs);
+      sent.atMs = nowMs;
+      if (connections !== undefined) sent.connectionsAtMs = nowMs;
     }
   }
 
@@ -76,36 +89,35 @@ export class UnreportedTrafficFinder {
     const due = Map.groupBy(this.#served.filter(isDue), ({ traffic }) => keyOf(traffic));
     this.#served = this.#served.filter((heard) => !isDue(heard));
     // A report counts until the first call after this time, which comes up to a second later.
-    const isKept = ({ atMs }: Sent): boolean => nowMs - atMs < 2 * skewMs + 1_000;
-    const found = [...due].flatMap(([key, served]) =>
-      this.#unreported(served, (id) => this.#sentTo(key, id).filter(isKept)),
-    );
-    if (nowMs - this.#sweptAtMs >= skewMs) this.#sweep(isKept, nowMs);
+    const cutoffMs = nowMs - 2 * skewMs - 1_000;
+    const found = [...due].flatMap(([key, served]) => this.#unreported(key, served, cutoffMs));
+    if (nowMs - this.#sweptAtMs >= skewMs) this.#sweep(cutoffMs, nowMs);
     return found;
   }
 
   /** The replica of the callers, or that of the instance, may have added up the rows of all instances. */
-  #sentTo(key: string, id: string): readonly Sent[] {
+  #sentTo(key: string, id: string, cutoffMs: number): readonly Sent[] {
     const byId = this.#sent.get(key);
-    if (id === ALL_INSTANCES) return [...(byId?.values() ?? [])].flat();
-    return (byId?.get(id) ?? []).concat(byId?.get(ALL_INSTANCES) ?? []);
+    if (byId === undefined) return [];
+    const all = id === ALL_INSTANCES ? [...byId.values()] : [byId.get(id), byId.get(ALL_INSTANCES)];
+    return all.filter((sent): sent is Sent => sent !== undefined && sent.atMs > cutoffMs);
   }
 
-  #sweep(isKept: (sent: Sent) => boolean, nowMs: number): void {
+  #sweep(cutoffMs: number, nowMs: number): void {
     this.#sweptAtMs = nowMs;
     for (const [key, byId] of this.#sent) {
-      for (const [id, reports] of byId) {
-        const first = reports.findIndex(isKept);
-        if (first < 0) byId.delete(id);
-        else reports.splice(0, first);
+      for (const [id, { atMs, succeeded, others, inFlight }] of byId) {
+        if (atMs <= cutoffMs) byId.delete(id);
+        else for (const count of [succeeded, others, inFlight]) count.match(0, cutoffMs);
       }
       if (byId.size === 0) this.#sent.delete(key);
     }
   }
 
   #unreported(
+    key: string,
     served: readonly ReceivedTrafficReport[],
-    sentTo: (id: string) => readonly Sent[],
+    cutoffMs: number,
   ): Unreported[] {
     return served.flatMap(({ traffic, isOwn }) => {
       const rowsAt = Map.groupBy(traffic.requests, ({ endpoint }) => endpoint);
@@ -113,7 +125,7 @@ export class UnreportedTrafficFinder {
       const rests = [...new Set([...counted.keys(), ...rowsAt.keys()])].flatMap((id) => {
         const rows = rowsAt.get(id) ?? [];
         const all = withRefusals(counted.get(id) ?? { ...NOTHING, id }, rows);
-        const rest = this.#rest(all, sentTo(id));
+        const rest = this.#rest(all, this.#sentTo(key, id, cutoffMs), cutoffMs);
         return rest ? { rest, requests: restOf(rows, countsOf(all), countsOf(rest)) } : [];
       });
       if (rests.length === 0) return [];
@@ -125,20 +137,19 @@ export class UnreportedTrafficFinder {
   }
 
   /** Subtracts callers' reports from an instance's report. The remainder keeps the latency distribution of the whole. */
-  #rest(served: EndpointTraffic, sent: readonly Sent[]): EndpointTraffic | undefined {
+  #rest(
+    served: EndpointTraffic,
+    sent: readonly Sent[],
+    cutoffMs: number,
+  ): EndpointTraffic | undefined {
     const all = countsOf(served);
-    const left = { ...all };
+    let { succeeded, others } = all;
+    let { inFlight } = served;
     for (const unmatched of sent) {
-      const succeeded = Math.min(left.succeeded, unmatched.succeeded);
-      const others = Math.min(left.others, unmatched.others);
-      const inFlight = Math.min(left.inFlight, unmatched.inFlight);
-      for (const counts of [left, unmatched]) {
-        counts.succeeded -= succeeded;
-        counts.others -= others;
-        counts.inFlight -= inFlight;
-      }
+      succeeded = unmatched.succeeded.match(succeeded, cutoffMs);
+      others = unmatched.others.match(others, cutoffMs);
+      inFlight = unmatched.inFlight.match(inFlight, cutoffMs);
     }
-    const { succeeded, others, inFlight } = left;
     // Callers and instances sample at different times, so differing in-flight counts do not prove a hidden caller.
     if (succeeded + others === 0 && (sent.length > 0 || inFlight === 0)) return undefined;
     const failed = Math.round((served.failed * others) / Math.max(1, all.others));
@@ -155,17 +166,23 @@ export class UnreportedTrafficFinder {
       latencySumMs: served.latencySumMs * share,
       // Omit connections if a caller reported any. The two sides count slightly different bytes, so subtracting would
       // show a caller that does not exist.
-      connections: sent.some((one) => one.hasConnections) ? undefined : served.connections,
+      connections: sent.some((one) => one.connectionsAtMs > cutoffMs)
+        ? undefined
+        : served.connections,
     };
   }
+}
+
+function newSent(): Sent {
+  return new Sent();
 }
 
 function keyOf({ namespace, service }: ServiceTraffic): string {
   return `${namespace}/${service}`;
 }
 
-function countsOf({ succeeded, failed, cancelled, inFlight }: EndpointTraffic): Unmatched {
-  return { succeeded, others: failed + cancelled, inFlight };
+function countsOf({ succeeded, failed, cancelled }: EndpointTraffic): Unmatched {
+  return { succeeded, others: failed + cancelled };
 }
 
 /** Adds rejected requests to an instance's failures: the application never saw them, but callers count them as failed. */
