@@ -1,45 +1,18 @@
 import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { promisify } from "node:util";
-import { type handleUnaryCall, Server, ServerCredentials, status } from "@grpc/grpc-js";
+import { Worker } from "node:worker_threads";
 import type { Stage } from "../harness/stage.ts";
-import type { InstanceBehaviour, OutcomeTestCase } from "./situations.ts";
+import type { OutcomeTestCase } from "./situations.ts";
 
-const STATUSES = { Ok: 200, Fail: 500, Missing: 404, Flaky: 503 };
-const CODES = { Fail: status.INTERNAL, Missing: status.NOT_FOUND, Flaky: status.UNAVAILABLE };
-
-/** One server for each protocol, which all services share. @returns their ports */
+/**
+ * Starts the servers in a thread of their own. Node accepts one connection per turn, and the clients' long turns would
+ * make new connections wait beyond a request's timeout.
+ * @returns their ports
+ */
 export async function startInstances(
   stage: Stage,
 ): Promise<Record<OutcomeTestCase["protocol"], number>> {
-  const failedOnce = new Set<string>();
-  const behaviourOf = (asked: InstanceBehaviour, id: string): InstanceBehaviour => {
-    if (asked !== "Flaky") return asked;
-    if (failedOnce.delete(id)) return "Ok";
-    failedOnce.add(id);
-    return asked;
-  };
-  const http = createServer((request, response) => {
-    const [, asked, id = ""] = request.url?.split("/") ?? [];
-    const behaviour = behaviourOf(asked as InstanceBehaviour, id);
-    if (behaviour !== "Hang") response.writeHead(STATUSES[behaviour]).end("done");
-  });
-  await once(http.listen(0, "127.0.0.1"), "listening");
-  const grpc = new Server();
-  for (const asked of ["Ok", "Fail", "Missing", "Hang", "Flaky"] as const) {
-    const handle: handleUnaryCall<Buffer, Buffer> = ({ request }, respond) => {
-      const behaviour = behaviourOf(asked, String(request));
-      if (behaviour === "Ok") respond(null, request);
-      else if (behaviour !== "Hang") respond({ code: CODES[behaviour] });
-    };
-    grpc.register(`/shop.Orders/${asked}`, handle, Buffer.from, Buffer.from, "unary");
-  }
-  const bind = promisify(grpc.bindAsync.bind(grpc));
-  const port = await bind("127.0.0.1:0", ServerCredentials.createInsecure());
-  stage.onClose(async () => {
-    http.close().closeAllConnections();
-    grpc.forceShutdown();
-  });
-  return { http1: (http.address() as AddressInfo).port, grpc: port };
+  const thread = new Worker(new URL("./instance-servers.ts", import.meta.url));
+  stage.onClose(async () => void (await thread.terminate()));
+  const [ports] = await once(thread, "message");
+  return ports;
 }
