@@ -16,7 +16,7 @@ interface BenchOptions {
   readonly watchers: number;
   /** The commit to compare with. */
   readonly beside: string | undefined;
-  /** Selects the scenarios of the regret benchmark. Default: a fresh seed for each run. */
+  /** Selects the inputs of the benchmarks in `SEEDED`. Default: a fresh seed for each run. */
   readonly seed: number | undefined;
   readonly say: (line: string) => void;
 }
@@ -32,6 +32,7 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   docker: async (options) => (await import("./docker/docker.ts")).docker(options),
   gateway: async (options) => (await import("./gateway/gateway.ts")).gateway(options),
   gossip: async (options) => (await import("./gossip/gossip.ts")).gossip(options),
+  growth: async (options) => (await import("./growth/growth.ts")).growth(options),
   join: async (options) => (await import("./mtls/join.ts")).joinFleet(options),
   kubernetes: async (options) => (await import("./kubernetes/kubernetes.ts")).kubernetes(options),
   library: async (options) => (await import("./library/library.ts")).library(options),
@@ -61,7 +62,9 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   xds: async (options) => (await import("./xds/xds.ts")).xds(options),
 };
 
-const COMPARING = ["cost", "gossip", "join", "storm", "versus"];
+const COMPARING = ["cost", "gossip", "growth", "join", "storm", "versus"];
+
+const SEEDED = ["growth", "regret"];
 
 const USAGE = `usage: npm run bench -- ${Object.keys(BENCHES).join("|")} [--json] [--quick | --long] [--rounds N] [--runs N] [--only PART] [--watchers N] [--beside COMMIT] [--seed N]`;
 
@@ -133,8 +136,8 @@ async function main(): Promise<number> {
   const { only, quick, long, beside } = values;
   if (beside !== undefined && !COMPARING.includes(name))
     return refuse(`only ${COMPARING.join(", ")} take --beside`);
-  if (values.seed !== undefined && (name !== "regret" || !/^\d+$/.test(values.seed)))
-    return refuse("only regret takes --seed, which needs a number");
+  if (values.seed !== undefined && (!SEEDED.includes(name) || !/^\d+$/.test(values.seed)))
+    return refuse(`only ${SEEDED.join(" and ")} take --seed, which needs a number`);
   const seed = values.seed === undefined ? undefined : Number(values.seed);
   if (quick && long) return refuse("--quick and --long exclude each other");
   const preset = long ? undefined : ROUNDS[name]?.[quick ? "quick" : "usual"];
@@ -157,7 +160,9 @@ function print(name: string, results: readonly BenchResult[], isJson: boolean): 
   const { figures, peers, ranges } = combineRuns(results);
   if (isJson) {
     const cores = availableParallelism();
-    process.stdout.write(`${JSON.stringify({ name, cores, figures, peers, ranges })}\n`);
+    const runs = results.flatMap((result) => ("details" in result ? [result.details] : []));
+    const all = { name, cores, figures, peers, ranges, ...(runs.length > 0 && { runs }) };
+    process.stdout.write(`${JSON.stringify(all)}\n`);
     return;
   }
   for (const [figure, value] of Object.entries({ ...figures, ...peers })) {
