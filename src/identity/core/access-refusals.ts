@@ -1,7 +1,8 @@
 import type { ServiceKey } from "../../shared/core/names.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
 import { normalizePath } from "../../shared/core/normal-path.ts";
-import { type AccessRule, callerPattern } from "./access-rules.ts";
+import { firstPositions, type RuleSet } from "./access-index.ts";
+import { callerPattern } from "./access-rules.ts";
 import { grpcMethodAt } from "./grpc-methods.ts";
 
 /** The maximum length of a quoted request path, so that the explanation fits within the message size limit. */
@@ -35,14 +36,10 @@ export function whyStrictRefuses(
 }
 
 /**
- * @param all the service's rules; `undefined` if it has none, and the mesh denies calls by default
- * @param own the rules in `all` that match the caller
+ * @param own the service's rules that match the caller
+ * @param isDefault whether the service has no rules, and the mesh denies calls by default
  */
-export function whyRulesRefuse(
-  request: RefusedRequest,
-  all: readonly AccessRule[] | undefined,
-  own: readonly AccessRule[],
-): string {
+export function whyRulesRefuse(request: RefusedRequest, own: RuleSet, isDefault: boolean): string {
   const { service, id, address, method, target, isGrpc } = request;
   const path = target.replace(/\?.*/, "");
   const action =
@@ -52,18 +49,18 @@ export function whyRulesRefuse(
   const refusal = `${describeCaller(id, address)} may not ${action} ${service}`;
   const who = id === "" ? "anonymous: true" : `callers: [${callerPattern(id, service)}]`;
   // Extending an existing rule would also open the request to that rule's other callers, methods and paths.
-  const isNarrow = target !== "" && (isGrpc || own.length > 0);
+  const isNarrow = target !== "" && (isGrpc || own !== 0n);
   const what = isNarrow ? fieldsMatchingOnly(request, path) : undefined;
   const rule = what === undefined ? `"- ${who}"` : `"- { ${who}, ${what} }"`;
   const advice = (list: string): string =>
     isNarrow && what === undefined
       ? "No rule can name exactly this request"
       : `Add ${rule} to ${list}, and run weir apply`;
-  if (all === undefined)
+  if (isDefault)
     return `${refusal}: the service has no access rules, so the MeshAccess resource denies every call. ${advice(`the list allow of Access ${service}`)}`;
-  const places = own.slice(0, 5).map((one) => `allow[${all.indexOf(one)}]`);
+  const places = firstPositions(own, 5).map((position) => `allow[${position}]`);
   const cause =
-    own.length > 0
+    own !== 0n
       ? `Access ${service} allows it only the methods and paths of ${places.join(", ")}`
       : `no rule of Access ${service} names it`;
   return `${refusal}: ${cause}. ${advice(`its list allow (${show})`)}`;

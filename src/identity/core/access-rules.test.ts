@@ -1,12 +1,8 @@
 import { expect, test } from "vitest";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import { normalizePath } from "../../shared/core/normal-path.ts";
-import {
-  isCallerPattern,
-  matchAccessRules,
-  readAccessSpec,
-  rulesForCaller,
-} from "./access-rules.ts";
+import { AccessIndex } from "./access-index.ts";
+import { type AccessRule, isCallerPattern, readAccessSpec } from "./access-rules.ts";
 
 test.each([
   ["/", "/"],
@@ -50,12 +46,17 @@ test.each([
   "for an access rule in the namespace shop, matching the pattern %s against the caller %s gives %s",
   (pattern, path, isNamed) => {
     expect(isCallerPattern(pattern)).toBe(true);
-    const rules = [{ callers: [pattern] }];
+    const index = new AccessIndex([{ callers: [pattern] }]);
     const service = "shop/orders" as ServiceKey;
-    expect(rulesForCaller(rules, `spiffe://weir/${path}`, service).length > 0).toBe(isNamed);
-    expect(rulesForCaller(rules, "", service)).toEqual([]);
+    expect(index.rulesFor(`spiffe://weir/${path}`, service) !== 0n).toBe(isNamed);
+    expect(index.rulesFor("", service)).toBe(0n);
   },
 );
+
+function matchAccessRules(rules: AccessRule[], method: string, target: string): string | undefined {
+  const index = new AccessIndex(rules);
+  return index.match(index.all, method, target);
+}
 
 test("an access rule with methods and paths allows only HTTP requests that match both", () => {
   const rules = [

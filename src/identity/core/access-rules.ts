@@ -1,5 +1,4 @@
 import { isName, type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
-import { normalizePath } from "../../shared/core/normal-path.ts";
 import { parseSpiffeId } from "../../shared/core/spiffe-id.ts";
 import { SECURITY_MODES, type SecurityMode } from "../../shared/core/trust.ts";
 
@@ -56,42 +55,6 @@ export function patternsCovering(pattern: string, service: ServiceKey): string[]
     `${namespace}/${bare}`,
     ...(namespace === own ? [bare] : []),
   ];
-}
-
-/** @param id the caller's verified SPIFFE ID; `""` if it has none */
-export function rulesForCaller(
-  rules: readonly AccessRule[],
-  id: string,
-  service: ServiceKey,
-): AccessRule[] {
-  if (id === "") return rules.filter(({ anonymous }) => anonymous === true);
-  const patterns = patternsCovering(id, service);
-  return rules.filter(({ callers = [] }) => callers.some((one) => patterns.includes(one)));
-}
-
-/**
- * Matches a request against the rules for its caller.
- * @param target the path with its query; `""` for a TCP connection, which no rule with methods or paths matches
- * @returns the target to forward, normalised if a path rule matched; `undefined` if no rule matches
- */
-export function matchAccessRules(
-  rules: readonly AccessRule[],
-  method: string,
-  target: string,
-): string | undefined {
-  let patterns: readonly string[] | undefined;
-  for (const { methods, paths } of rules) {
-    if (methods !== undefined && (target === "" || !methods.includes(method))) continue;
-    if (paths === undefined) return target;
-    patterns = patterns === undefined ? paths : [...patterns, ...paths];
-  }
-  if (patterns === undefined) return undefined;
-  const queryAt = target.includes("?") ? target.indexOf("?") : target.length;
-  const path = normalizePath(target.slice(0, queryAt));
-  if (path === undefined) return undefined;
-  const matches = (one: string): boolean =>
-    one.endsWith("*") ? path.startsWith(one.slice(0, -1)) : path === one;
-  return patterns.some(matches) ? path + target.slice(queryAt) : undefined;
 }
 
 /** @returns `undefined` if any part is unknown, because an unknown field may restrict access */

@@ -1,11 +1,7 @@
 import { expect, test } from "vitest";
 import { serviceKey } from "../../shared/core/names.ts";
-import {
-  type AccessSpec,
-  matchAccessRules,
-  readAccessSpec,
-  rulesForCaller,
-} from "./access-rules.ts";
+import { AccessIndex } from "./access-index.ts";
+import { type AccessSpec, readAccessSpec } from "./access-rules.ts";
 import {
   deliveredAccess,
   type NamespaceException,
@@ -24,7 +20,8 @@ const CALLERS = [WEB, STAGED, JOB, ANN, ""];
 function allowedBy(json: string): string[] {
   const { allow, audit } = readAccessSpec(json) ?? expect.unreachable();
   if (allow === undefined || audit) return CALLERS;
-  return CALLERS.filter((id) => matchAccessRules(rulesForCaller(allow, id, ORDERS), "GET", "/"));
+  const index = new AccessIndex(allow);
+  return CALLERS.filter((id) => index.match(index.rulesFor(id, ORDERS), "GET", "/"));
 }
 
 test.each<[NamespaceException[] | undefined, string[]]>([

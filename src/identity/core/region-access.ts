@@ -2,6 +2,7 @@ import type { ServiceKey } from "../../shared/core/names.ts";
 import { matchesService, type RegionRecords } from "../../shared/core/regions.ts";
 import type { DeliveredResource } from "../../shared/core/resource.ts";
 import { parseSpiffeId, serviceSpiffeId } from "../../shared/core/spiffe-id.ts";
+import { AccessIndex } from "./access-index.ts";
 import { ACCESS_KIND, type AccessRule, patternsCovering, readAccessSpec } from "./access-rules.ts";
 
 /** @returns `undefined` if the `Export` record of `called` admits this service of another region */
@@ -54,7 +55,8 @@ export function whyImportRefuses(
   const theirs = importRulesFor(record, caller, trustDomain);
   if (theirs === undefined) return undefined;
   const own = rulesForService(enforcedRules(local), caller, service, undefined);
-  if (own.every((rule) => isCovered(rule, theirs))) return undefined;
+  const index = new AccessIndex(theirs);
+  if (own.every((rule) => isCovered(rule, index))) return undefined;
   return theirs.length === 0
     ? `the access rules of ${service} in the region ${region} do not allow ${caller}; add it to the Access or NamespaceAccess there`
     : `Access ${service} in the region ${region} allows ${caller} fewer methods or paths than this region does; use the same rules in both`;
@@ -75,16 +77,6 @@ function rulesForService(
   return rules.filter(({ callers = [] }) => callers.some(namesCaller));
 }
 
-function isCovered(
-  { methods = [""], paths = ["*"] }: AccessRule,
-  by: readonly AccessRule[],
-): boolean {
-  const covers = (pattern: string, path: string): boolean =>
-    pattern.endsWith("*") ? path.startsWith(pattern.slice(0, -1)) : pattern === path;
-  return methods.every((method) => {
-    const allowed = by
-      .filter((rule) => rule.methods?.includes(method) ?? true)
-      .flatMap((rule) => rule.paths ?? "*");
-    return paths.every((path) => allowed.some((pattern) => covers(pattern, path)));
-  });
+function isCovered({ methods = [""], paths = ["*"] }: AccessRule, by: AccessIndex): boolean {
+  return methods.every((method) => paths.every((path) => by.covers(method, path)));
 }

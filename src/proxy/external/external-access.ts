@@ -1,14 +1,14 @@
 import {
+  type AccessIndex,
+  type IndexedAccess,
+  type RuleSet,
+  readIndexedAccess,
+} from "../../identity/core/access-index.ts";
+import {
   whyNamespaceRefuses,
   whyRulesRefuse,
   whyStrictRefuses,
 } from "../../identity/core/access-refusals.ts";
-import {
-  type AccessSpec,
-  matchAccessRules,
-  readAccessSpec,
-  rulesForCaller,
-} from "../../identity/core/access-rules.ts";
 import { deliveredAccess } from "../../identity/core/namespace-access.ts";
 import type { ServiceKey } from "../../shared/core/names.ts";
 import { splitServiceKey } from "../../shared/core/names.ts";
@@ -35,8 +35,8 @@ interface Refusal {
 export class ExternalAccess {
   readonly #service: ServiceKey;
   readonly #deps: ExternalAccessDependencies;
-  readonly #spec: AccessSpec | undefined;
-  readonly #boundary: AccessSpec | undefined;
+  readonly #spec: IndexedAccess | undefined;
+  readonly #boundary: IndexedAccess | undefined;
   readonly #isDefault: boolean;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
   #counts = { allowed: 0, refused: 0, audited: 0 };
@@ -50,8 +50,8 @@ export class ExternalAccess {
     this.#service = service;
     this.#deps = deps;
     this.#isDefault = isDefault;
-    this.#spec = readAccessSpec(ofService);
-    this.#boundary = readAccessSpec(ofNamespace);
+    this.#spec = readIndexedAccess(ofService);
+    this.#boundary = readIndexedAccess(ofNamespace);
   }
 
   /**
@@ -98,18 +98,16 @@ export class ExternalAccess {
     const request = { service, id, address: "this machine", method, target: target ?? "", isGrpc };
     const isAnonymous = !id.startsWith("spiffe:");
     if (isAnonymous && spec.mode === "strict") return { refusal: whyStrictRefuses(request, true) };
-    const ownRules = ({ allow }: AccessSpec): AccessSpec["allow"] =>
-      allow && [
-        ...new Set(
-          (isAnonymous ? [id, ""] : [id]).flatMap((one) => rulesForCaller(allow, one, service)),
-        ),
-      ];
-    if (ownRules(boundary)?.length === 0) return { refusal: whyNamespaceRefuses(request) };
-    const own = ownRules(spec);
-    if (own === undefined || (target === undefined && own.length > 0)) return request.target;
+    const ownRules = (index: AccessIndex): RuleSet =>
+      index.rulesFor(id, service) | (isAnonymous ? index.rulesFor("", service) : 0n);
+    if (boundary.allow !== undefined && ownRules(boundary.allow) === 0n)
+      return { refusal: whyNamespaceRefuses(request) };
+    if (spec.allow === undefined) return request.target;
+    const own = ownRules(spec.allow);
+    if (target === undefined && own !== 0n) return request.target;
     return (
-      matchAccessRules(own, method, request.target) ?? {
-        refusal: whyRulesRefuse(request, this.#isDefault ? undefined : spec.allow, own),
+      spec.allow.match(own, method, request.target) ?? {
+        refusal: whyRulesRefuse(request, own, this.#isDefault),
         isAudit: spec.audit,
       }
     );

@@ -1,3 +1,4 @@
+import { AccessIndex } from "../../identity/core/access-index.ts";
 import { importRulesFor, whyImportRefuses } from "../../identity/core/region-access.ts";
 import { NO_LOCALITY } from "../../shared/core/instance.ts";
 import { type ServiceKey, splitServiceKey } from "../../shared/core/names.ts";
@@ -134,7 +135,7 @@ export class FailoverLinks {
     const own = this.#identity();
     const isAllowed = own !== undefined && matchesService(record.callers, own);
     const rules = own && importRulesFor(record, own, this.#trustDomainOf(record.region));
-    this.imports.set(upstream, { record, isAllowed, rules, test });
+    this.imports.set(upstream, { record, isAllowed, rules: rules && new AccessIndex(rules), test });
   }
 }
 

@@ -1,4 +1,4 @@
-import { type AccessRule, matchAccessRules } from "../../identity/core/access-rules.ts";
+import type { AccessIndex } from "../../identity/core/access-index.ts";
 import type { TrafficKind } from "../../routing/core/port-choice.ts";
 import type { RegionRecords } from "../../shared/core/regions.ts";
 import type { EndpointGroup } from "../selection/endpoint-group.ts";
@@ -10,7 +10,7 @@ export interface ImportState {
   /** Whether the region lists this agent's service among its callers. */
   readonly isAllowed: boolean;
   /** The region's access rules for this agent's service; `undefined` if no known rule limits it. */
-  readonly rules: readonly AccessRule[] | undefined;
+  readonly rules: AccessIndex | undefined;
   /** The latest connection test; `undefined` before the first. */
   test?: ConnectionTest | undefined;
 }
@@ -65,6 +65,6 @@ export class RegionGroup implements EndpointGroup<UpstreamService> {
 
   admits(method: string, path: string): boolean {
     const rules = this.state?.rules;
-    return rules === undefined || matchAccessRules(rules, method, path) !== undefined;
+    return rules === undefined || rules.match(rules.all, method, path) !== undefined;
   }
 }

@@ -1,16 +1,10 @@
+import { AccessIndex, type IndexedAccess, type RuleSet, readIndexedAccess } from "../../identity/core/access-index.ts";
 import {
   type RefusedRequest,
   whyNamespaceRefuses,
   whyRulesRefuse,
   whyStrictRefuses,
 } from "../../identity/core/access-refusals.ts";
-import {
-  type AccessRule,
-  type AccessSpec,
-  matchAccessRules,
-  readAccessSpec,
-  rulesForCaller,
-} from "../../identity/core/access-rules.ts";
 import { deliveredAccess } from "../../identity/core/namespace-access.ts";
 import { whyExportRefuses } from "../../identity/core/region-access.ts";
 import type { MeshIdentity } from "../../identity/mesh-identity.ts";
@@ -45,6 +39,8 @@ const MAX_WAITING = 10_000;
  */
 const WARNING_INTERVAL_MS = 10_000;
 
+const NOBODY: IndexedAccess = { allow: new AccessIndex([]) };
+
 export interface AccessGateDependencies {
   readonly clock: Clock;
   readonly log: Log;
@@ -69,7 +65,7 @@ interface CallerRow extends CallerTraffic {
   audited: number;
   grpcPaths: readonly string[];
   /** The cached access rules that match this caller; `undefined` after the rules change. */
-  rules: readonly AccessRule[] | undefined;
+  rules: RuleSet | undefined;
   /** Whether the service's namespace admits this caller; `undefined` after the rules change. */
   mayEnter: boolean | undefined;
 }
@@ -85,9 +81,9 @@ export class AccessGate {
   upstream: ServiceEntry["upstream"] | undefined;
   readonly #deps: AccessGateDependencies;
   /** `undefined` until the service's record arrives. No request is admitted before then. */
-  #spec: AccessSpec | undefined;
+  #spec: IndexedAccess | undefined;
   /** The callers that the service's namespace admits; `undefined` if the namespace is not isolated. */
-  #boundary: readonly AccessRule[] | undefined;
+  #boundary: AccessIndex | undefined;
   #isDefault = false;
   #export: RegionRecords["Export"] | undefined;
   #json: string | undefined;
@@ -145,7 +141,7 @@ export class AccessGate {
       return;
     }
     this.#json = json;
-    const [spec, boundary] = [readAccessSpec(ofService), readAccessSpec(ofNamespace)];
+    const [spec, boundary] = [readIndexedAccess(ofService), readIndexedAccess(ofNamespace)];
     if (spec === undefined || boundary === undefined) {
       const message = "this release cannot read the service's Access, and keeps the rules before";
       this.#deps.log.error({ service: this.service }, message);
@@ -266,19 +262,18 @@ export class AccessGate {
     if (distrust !== undefined) return { refusal: `${this.service} refuses a caller: ${distrust}` };
     const refusal = caller?.foreign && whyExportRefuses(this.service, this.#export, caller.foreign);
     if (refusal !== undefined) return { refusal };
-    const { mode, audit: isAudit = false, allow } = this.#spec ?? { allow: [] };
+    const { mode, audit: isAudit = false, allow } = this.#spec ?? NOBODY;
     if (row.id === "" && this.isStrict)
       return { refusal: whyStrictRefuses(this.#described(exchange), mode !== undefined) };
     if (this.#boundary !== undefined) {
-      row.mayEnter ??= rulesForCaller(this.#boundary, row.id, this.service).length > 0;
+      row.mayEnter ??= this.#boundary.rulesFor(row.id, this.service) !== 0n;
       if (!row.mayEnter) return { refusal: whyNamespaceRefuses(this.#described(exchange)) };
     }
     if (allow === undefined) return exchange.path;
-    row.rules ??= rulesForCaller(allow, row.id, this.service);
-    const target = matchAccessRules(row.rules, exchange.method, exchange.path);
+    row.rules ??= allow.rulesFor(row.id, this.service);
+    const target = allow.match(row.rules, exchange.method, exchange.path);
     if (target !== undefined) return target;
-    const rules = this.#isDefault ? undefined : allow;
-    return { refusal: whyRulesRefuse(this.#described(exchange), rules, row.rules), isAudit };
+    return { refusal: whyRulesRefuse(this.#described(exchange), row.rules, this.#isDefault), isAudit };
   }
 
   #described({

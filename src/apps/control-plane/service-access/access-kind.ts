@@ -10,7 +10,7 @@ import { normalizePath } from "../../../shared/core/normal-path.ts";
 import { SECURITY_MODES } from "../../../shared/core/trust.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
-/** The limit for each list, because a request is compared with all entries of its caller's rules. */
+/** The limit for each list. An agent's index keeps one bit per rule for each caller, method and path. */
 const MAX_ENTRIES = 1_000;
 
 export const listOf = <Item extends z.ZodType>(item: Item, description: string) =>
