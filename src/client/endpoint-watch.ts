@@ -26,6 +26,7 @@ import {
   ConnectionLoop,
   type ConnectionState,
 } from "./connection-loop.ts";
+import type { FirstListing } from "./first-listing.ts";
 import { StatusSender } from "./status-sender.ts";
 import type {
   AgentHello,
@@ -84,6 +85,8 @@ export interface EndpointWatchOptions extends ConnectionDependencies {
   readonly source: WatchSource;
   readonly hello: AgentHello;
   readonly services: WatchedServices;
+  /** For a watch of all services whose program must know when they have arrived. */
+  readonly listing?: FirstListing | undefined;
   /** Omitted if the program sends no requests. */
   readonly requests?: InFlightRequestSource;
   /** The version vector of the endpoints that the client already has. Default: none. */
@@ -141,7 +144,10 @@ export class EndpointWatch {
       silenceFactor: SILENCE_FACTOR,
       open: (destination, events) => this.#open(destination, events),
       lost: () => this.#lost(),
-      onNews: options.onConnection,
+      onNews: (news) => {
+        if (!news.isConnected) options.listing?.failed();
+        options.onConnection?.(news);
+      },
     });
   }
 
@@ -155,12 +161,14 @@ export class EndpointWatch {
   }
 
   start(): void {
+    this.#options.listing?.connecting();
     this.#loop.start();
   }
 
   /** Closes the stream gracefully, so that no drain waits for this agent. */
   async stop(): Promise<void> {
     const stream = this.#stream;
+    this.#options.listing?.stop();
     this.#loop.finish();
     if (stream !== undefined) {
       this.#acks.flush();
@@ -258,6 +266,7 @@ export class EndpointWatch {
       update: (update) => {
         events.alive();
         this.#update(update);
+        this.#options.listing?.received(update);
       },
       heartbeat: (reportSeconds = 1) => {
         this.#batcher.setSeconds(reportSeconds);
@@ -268,7 +277,10 @@ export class EndpointWatch {
       tap: (question) =>
         void this.#options.onTap?.(question).then((one) => stream.answerTap?.(one)),
       refused: (services, reason) => {
-        const names = services.map((name) => serviceKey(name.namespace, name.service));
+        const names = services
+          .filter((name) => !this.#options.listing?.isMarker(name))
+          .map((name) => serviceKey(name.namespace, name.service));
+        if (names.length === 0) return;
         for (const key of names) this.#options.services.refused?.(key);
         const fields = { services: names, reason };
         this.#options.log.warn(fields, "the control plane refuses to tell this agent of services");
@@ -283,13 +295,16 @@ export class EndpointWatch {
     this.#epoch = epoch;
     this.#heartbeatIntervalMs = heartbeatIntervalMs;
     this.#hasResources = false;
-    const { services } = this.#options;
+    const { services, listing } = this.#options;
     const subscriptions = Array.from(services.entries(), ({ key }) => this.#subscription(key));
     for (let i = 0; i < subscriptions.length; i += MAX_SUBSCRIPTIONS_A_MESSAGE) {
       this.#stream?.subscribe(false, subscriptions.slice(i, i + MAX_SUBSCRIPTIONS_A_MESSAGE));
     }
     // Subscribes to `*` after sending the resume tokens, because `*` covers every service that has no token.
     if (services.wantsAll) this.#stream?.subscribe(true, []);
+    listing?.connected();
+    if (listing?.isComplete === false)
+      this.#stream?.subscribe(false, [{ ...listing.marker, resume: undefined }]);
     const beat = () => this.#stream?.heartbeat(++this.#beats);
     this.#cancelBeat = repeatTogether(this.#options.clock, heartbeatIntervalMs, beat);
   }
@@ -343,7 +358,9 @@ export class EndpointWatch {
   #update(update: WatchUpdate): void {
     this.#lastUpdateAtMs = this.#options.clock.nowMs();
     const { namespace, service, version } = update;
-    const result = this.#options.services.apply(this.#compared(update), this.#epoch);
+    const { services, listing } = this.#options;
+    const compared = this.#compared(update);
+    const result = listing?.isMarker(update) ? undefined : services.apply(compared, this.#epoch);
     if (update.type === "service" || result === undefined) {
       const chunk = update.type === "service" ? 0 : update.chunk;
       const nonce = { type: update.type, namespace, service, version, chunk };

@@ -64,4 +64,6 @@ export interface DataPlaneOptions {
   readonly onRegistration?: (instance: RegistrationView) => void;
   /** Called when the Watch stream was opened or lost, or could not be opened. */
   readonly onConnection?: (news: ConnectionChange) => void;
+  /** Called when the result of `whyNotListed` may have become empty. */
+  readonly onListing?: () => void;
 }

@@ -3,6 +3,7 @@ import type { StreamDependencies } from "../client/client-dependencies.ts";
 import type { ConnectionState } from "../client/connection-loop.ts";
 import { ControlPlaneClient } from "../client/control-plane-client.ts";
 import type { EndpointWatch } from "../client/endpoint-watch.ts";
+import { FirstListing } from "../client/first-listing.ts";
 import { HealthMonitor, type ProbePlan } from "../client/health-monitor.ts";
 import { InstanceAddressFinder } from "../client/instance-locator.ts";
 import { buildInstanceReport, type RegisteredInstance } from "../client/instance-report.ts";
@@ -123,6 +124,8 @@ export class DataPlane {
   readonly #longConnections: LongConnectionCloser;
   readonly #seen = new VersionVector();
   #watch: Uplink | undefined;
+  /** `undefined` unless all services are watched. */
+  readonly #listing: FirstListing | undefined;
   #registrations: RegistrationClient | undefined;
   readonly #traffic = new TrafficReporter();
   readonly #moveReporter: BackupMoveReporter;
@@ -158,6 +161,9 @@ export class DataPlane {
     this.#sessionDrains = deps.signer && new SessionDrains(clock);
     this.#longConnections = new LongConnectionCloser(deps);
     this.table = this.#newTable();
+    this.#listing = config.subscribeAll
+      ? new FirstListing(clock, random, options.onListing)
+      : undefined;
     const { identity, network, portBlocker } = deps;
     this.security =
       identity &&
@@ -269,6 +275,7 @@ export class DataPlane {
         const options = {
           ...parts,
           seen: this.#seen,
+          listing: this.#listing,
           onConnection,
           onTap: taps?.answer,
           save: () => this.#saver.save(),
@@ -449,15 +456,19 @@ export class DataPlane {
   /** Returns the reasons why the data plane is not ready. Empty once all configured services are loaded. */
   whyNotReady(): string[] {
     if (this.#watch === undefined) return ["the listener is not open yet"];
-    const { subscribe, subscribeAll } = this.#options.config;
+    const { subscribe } = this.#options.config;
     const { isConnected, address, problem } = this.#watch.state;
     const server = isConnected ? `${address} has not answered` : `no control plane: ${problem}`;
     const missing = subscribe
       .map(({ namespace, service }) => serviceKey(namespace, service))
       .filter((key) => this.table.entry(key)?.origin === "waiting")
       .map((key) => `nothing is known of ${key} yet (${server})`);
-    const knowsNothing = subscribeAll && !isConnected && this.table.size === 0;
-    return knowsNothing ? [...missing, `no service is known yet (${server})`] : missing;
+    return [...missing, ...this.whyNotListed()];
+  }
+
+  /** Returns why a watch of all services may still lack some of them. */
+  whyNotListed(): string[] {
+    return this.#listing?.whyNotReady(this.table.hasSaved, this.connection) ?? [];
   }
 
   #reportWithFailovers(changed?: ServiceKey): void {

@@ -96,7 +96,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
   readonly #registrations: OwnRegistrations;
   readonly #http: HttpClients<Fetch>;
   readonly #closeGrpc: () => void;
-  #news: ((news: ConnectionChange) => void) | undefined;
+  #news: ((news?: ConnectionChange) => void) | undefined;
   #closed: Promise<void> | undefined;
 
   constructor(config: MeshConfig, id: string, deps: MeshDependencies<Fetch>) {
@@ -113,6 +113,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
         takeServed: () => this.#registrations.takeServed(deps.servedPorts),
         onRegistration: (view) => this.#registrationChanged(view),
         onConnection: (news) => this.#connectionChanged(news),
+        onListing: () => this.#news?.(),
       },
       deps,
     );
@@ -132,7 +133,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
 
   /** Resolves when the endpoints of every service in `subscribe` are known. */
   async open(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
-    const follow = (listener: (news: ConnectionChange) => void) => {
+    const follow = (listener: (news?: ConnectionChange) => void) => {
       this.#news = listener;
     };
     const ready = whenReady({

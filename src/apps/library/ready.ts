@@ -9,8 +9,8 @@ export interface ReadyOptions {
   readonly plane: DataPlane;
   readonly config: MeshConfig;
   readonly clock: Clock;
-  /** Registers a listener for changes of the connection. */
-  readonly follow: (listener: (news: ConnectionChange) => void) => void;
+  /** Registers a listener for changes of the connection, and for the progress of a subscription to all services. */
+  readonly follow: (listener: (news?: ConnectionChange) => void) => void;
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
 }
@@ -22,18 +22,22 @@ const CODES: Readonly<Record<string, MeshErrorCode>> = {
 
 /**
  * Resolves when a control plane has answered and every service in `subscribe` is known, or at once when
- * an earlier run saved these services.
+ * an earlier run saved these services. With `*`, saved services count only if the control plane fails or is too slow.
  * @throws MeshError UNREACHABLE, TIMEOUT, UNAUTHENTICATED or PERMISSION_DENIED; the signal's reason.
  */
 export async function whenReady(options: ReadyOptions): Promise<void> {
   const { plane, config, clock, follow, timeoutMs, signal } = options;
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const stops = [clock.after(timeoutMs, () => reject(notInTime(plane, config, timeoutMs)))];
+  const timedOut = (): void => {
+    if (config.subscribeAll && plane.table.hasSaved && missing(plane, config) === "") resolve();
+    else reject(notInTime(plane, config, timeoutMs));
+  };
+  const stops = [clock.after(timeoutMs, timedOut)];
   const recheck = () => {
     if (isReady(plane, config)) resolve();
   };
   follow((news) => {
-    if (news.isRefused) reject(refused(news));
+    if (news?.isRefused) reject(refused(news));
     else recheck();
   });
   for (const entry of plane.table.entries()) stops.push(plane.table.follow(entry, recheck));
@@ -45,10 +49,12 @@ export async function whenReady(options: ReadyOptions): Promise<void> {
   }
 }
 
-function isReady({ table, connection }: DataPlane, { subscribe }: MeshConfig): boolean {
+function isReady(plane: DataPlane, { subscribe, subscribeAll }: MeshConfig): boolean {
+  const { table, connection } = plane;
   const isKnown = subscribe.every(
     ({ namespace, service }) => table.lookup(namespace, service) !== undefined,
   );
+  if (subscribeAll) return isKnown && plane.whyNotListed().length === 0;
   return isKnown && (connection.isConnected || subscribe.length > 0);
 }
 
@@ -58,7 +64,7 @@ function notInTime(plane: DataPlane, config: MeshConfig, timeoutMs: number): Mes
   if (isConnected) {
     return new MeshError(
       "TIMEOUT",
-      `the control plane at ${address} did not send the endpoints of ${missing(plane, config)} ${after}: try again, or check its log`,
+      `the control plane at ${address} did not send the endpoints of ${missing(plane, config) || "all services"} ${after}: try again, raise timeoutMs, or check its log`,
     );
   }
   const where = config.controlPlane.join(", ");

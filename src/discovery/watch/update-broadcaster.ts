@@ -92,6 +92,15 @@ export class UpdateBroadcaster {
     });
   }
 
+  /** Answers the subscriptions that have waited for this replica's first instances; see `Step.mayBePending`. */
+  restored(): void {
+    for (const watcher of this.#all) {
+      for (const subscription of watcher.subscriptions.values())
+        if (subscription.lastSent === "nothing") watcher.markDirty(subscription);
+      this.pump(watcher);
+    }
+  }
+
   /** Allows settled updates to a watcher, because this replica now has all changes that its agent saw elsewhere. */
   caughtUp(watcher: Watcher): void {
     watcher.isBehind = false;
@@ -158,7 +167,8 @@ export class UpdateBroadcaster {
         return void this.#clock.after(0, () => this.pump(watcher));
       const service = this.#services.hold(subscription.view);
       const isSettled = this.#isComplete(subscription.view) && !watcher.isBehind;
-      const step = { subscription, service, isSettled, nowMs: this.#clock.nowMs() };
+      const mayBePending = this.#discovery.knowledge.canServe || !this.#all.has(watcher);
+      const step = { subscription, service, isSettled, mayBePending, nowMs: this.#clock.nowMs() };
       if (watcher.hello.simple ? this.#sendList(step) : sendNext(step)) continue;
       watcher.clean(subscription);
       this.#dropIfUnknown(subscription);
@@ -290,6 +300,8 @@ interface Step {
   readonly subscription: StreamSubscription;
   readonly service: WatchedService;
   readonly isSettled: boolean;
+  /** A watcher of all services takes the answer for an unknown name as the end of the list, which must be usable by then. */
+  readonly mayBePending: boolean;
   readonly nowMs: number;
 }
 
@@ -346,7 +358,9 @@ function sendFirst(step: Step): boolean {
     step.subscription.sentVersion = view.version;
     return sendNotice(step, "absent");
   }
-  return step.subscription.lastSent === "nothing" ? sendNotice(step, "pending") : false;
+  return (
+    step.subscription.lastSent === "nothing" && step.mayBePending && sendNotice(step, "pending")
+  );
 }
 
 function sendChanges(step: Step): true {

@@ -170,6 +170,10 @@ export class WatchSessions implements Follower {
     this.#fanOut.completed();
   }
 
+  restored(): void {
+    this.#fanOut.restored();
+  }
+
   *agentsOf(service: ServiceKey): Iterable<ServiceAgent> {
     const subscriptions = this.#fanOut.subscribersOf(service);
     for (const subscription of subscriptions) {

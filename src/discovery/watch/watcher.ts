@@ -16,6 +16,8 @@ export class Watcher extends WatcherState {
   isBehind = false;
   readonly subscriptions = new SubscriptionTable<StreamSubscription>();
   #dirty: Set<StreamSubscription> | undefined;
+  /** The part of `#dirty` that needed only a delta when it was marked, so that finding one needs no search. */
+  #deltas: Set<StreamSubscription> | undefined;
 
   constructor(hello: WatchHello, sink: WatchSink, nowMs: number) {
     super(agentRunKey(hello.agentId, hello.runId), hello.isDataPlane, nowMs);
@@ -55,22 +57,33 @@ export class Watcher extends WatcherState {
   markDirty(subscription: StreamSubscription): void {
     this.#dirty ??= new Set();
     this.#dirty.add(subscription);
+    if (!isDelta(subscription)) return;
+    this.#deltas ??= new Set();
+    this.#deltas.add(subscription);
   }
 
   clean(subscription: StreamSubscription): void {
     this.#dirty?.delete(subscription);
+    this.#deltas?.delete(subscription);
     // Most watchers are up to date most of the time, and should not hold an empty Set.
-    if (this.#dirty?.size === 0) this.#dirty = undefined;
+    if (this.#dirty?.size !== 0) return;
+    this.#dirty = undefined;
+    this.#deltas = undefined;
   }
 
-  /** Returns the next subscription to update. Deltas go before snapshots, because they carry drains and removals. */
+  /**
+   * Returns the next subscription to update. Deltas go before snapshots, because they carry drains and removals. New
+   * subscriptions keep their order, by which clients recognise the end of the list of all services.
+   */
   nextDirty(): StreamSubscription | undefined {
-    let first: StreamSubscription | undefined;
-    for (const subscription of this.#dirty ?? []) {
-      const isDelta = subscription.chunks === undefined && subscription.sentVersion >= 0;
-      if (isDelta) return subscription;
-      first ??= subscription;
+    for (const subscription of this.#deltas ?? []) {
+      if (isDelta(subscription)) return subscription;
+      this.#deltas?.delete(subscription);
     }
-    return first;
+    return this.#dirty?.values().next().value;
   }
+}
+
+function isDelta({ chunks, sentVersion }: StreamSubscription): boolean {
+  return chunks === undefined && sentVersion >= 0;
 }

@@ -98,6 +98,8 @@ function endpointsOf({ external, set }: ServiceEntry): readonly Endpoint[] {
 export class ServiceTable implements WatchedServices, InFlightRequestSource {
   readonly wantsAll: boolean;
   readonly failovers: FailoverLinks | undefined;
+  /** Whether services that an earlier run saved were restored. */
+  hasSaved = false;
   readonly #options: ServiceTableOptions;
   readonly #entries = new Map<ServiceKey, ServiceEntry>();
   /** The same entries by namespace and name, so that a request does not have to build and hash a key. */
@@ -333,6 +335,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
       this.#setDefaults(entry, defaults);
       entry.upstream.update(endpointsOf(entry));
       this.#options.sessionDrains?.followRollout(entry.upstream);
+      this.hasSaved = true;
       entry.updatedAtMs = savedAtMs;
       entry.isConfirmed = true;
       this.#unused.delete(entry.key);

@@ -165,6 +165,21 @@ test("a mesh starts without a control plane from the state that an earlier run s
   expect(await (await second.fetch("http://orders.weir/")).text()).toBe("served");
 });
 
+test("a mesh that subscribes to all services knows them when it has connected, and later starts from its saved state [full]", async () => {
+  const { address, stop } = await aControlPlaneServer();
+  const services = ["orders", "carts"];
+  for (const service of services) await registerEndpoint(address, service, 9_999, { service });
+  const options = { stateDir: scratchFolder(), subscribe: ["*"] };
+  await (await aMesh(address, options)).close();
+  await stop();
+  const second = await aMesh(address, options);
+  for (const service of services) {
+    const pick = await second.pick(service, { timeoutMs: 1 });
+    pick.end("success");
+    expect(pick.id).toBe(service);
+  }
+});
+
 test("mesh.pick waits for an endpoint and counts the request as in flight until it ends", async () => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);

@@ -1,4 +1,5 @@
 import { EndpointWatch } from "../../../src/client/endpoint-watch.ts";
+import { FirstListing } from "../../../src/client/first-listing.ts";
 import { ReplicaList } from "../../../src/client/replica-list.ts";
 import { ServiceTable } from "../../../src/proxy/upstream/service-table.ts";
 import type {
@@ -20,7 +21,12 @@ const SETTINGS: ServiceSettings = {
 
 /** Starts a watch of `orders` on a fake server, and returns it with the service table that it fills. */
 export function startOrdersWatch(
-  options: { wantsAll?: boolean; services?: string[]; save?: () => Promise<void> } = {},
+  options: {
+    wantsAll?: boolean;
+    isListed?: boolean;
+    services?: string[];
+    save?: () => Promise<void>;
+  } = {},
 ) {
   const clock = new FakeClock();
   const log = new FakeLog();
@@ -36,7 +42,9 @@ export function startOrdersWatch(
     onIdle: (key, idle) => watch.becameIdle(key, idle),
     onChange: () => undefined,
   });
+  const listing = new FirstListing(clock, () => 0.5);
   const watch = new EndpointWatch({
+    listing: options.isListed ? listing : undefined,
     source,
     replicas: new ReplicaList(["one:1"], () => 0),
     hello: { agentId: "a1", isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" },
@@ -49,7 +57,7 @@ export function startOrdersWatch(
   });
   for (const service of options.services ?? ["orders"]) table.subscribe("default", service);
   watch.start();
-  return { clock, log, source, table, watch };
+  return { clock, log, source, table, watch, listing };
 }
 
 export function upstreamOf(table: ServiceTable): UpstreamService {

@@ -1,6 +1,7 @@
 import type { StreamDependencies } from "../../../../client/client-dependencies.ts";
 import { ControlPlaneClient } from "../../../../client/control-plane-client.ts";
 import type { EndpointWatch } from "../../../../client/endpoint-watch.ts";
+import { FirstListing } from "../../../../client/first-listing.ts";
 import type { AgentSnapshotStore } from "../../../../client/last-known-good.ts";
 import { createEndpointSaver } from "../../../../client/state-saver.ts";
 import { type DataPlaneConfig, settingsFor } from "../../../../proxy/settings.ts";
@@ -41,6 +42,7 @@ export class RelayDestinations {
   readonly #client: ControlPlaneClient;
   readonly #table: ServiceTable;
   readonly #saver: RetriedSave;
+  readonly #listing: FirstListing;
   readonly #seen = new VersionVector();
   /** The server names of each endpoint, in the order of its ports. */
   readonly #names = new WeakMap<Endpoint, readonly string[]>();
@@ -50,6 +52,7 @@ export class RelayDestinations {
   constructor(config: DataPlaneConfig, deps: Dependencies) {
     const { clock, log, store, machine } = deps;
     this.#deps = deps;
+    this.#listing = new FirstListing(clock, deps.random);
     this.#client = new ControlPlaneClient(config.controlPlane, deps);
     this.#saver = createEndpointSaver({
       store,
@@ -78,7 +81,7 @@ export class RelayDestinations {
   }
 
   start(gatewayId: string): void {
-    const watched = { services: this.#table, seen: this.#seen };
+    const watched = { services: this.#table, seen: this.#seen, listing: this.#listing };
     this.#watch = this.#client.watch({ agentId: `${gatewayId}-relay` }, watched);
     this.#watch.start();
     this.#stopUpkeep = repeatEvery(this.#deps.clock, UPKEEP_MS, () => {
@@ -94,9 +97,9 @@ export class RelayDestinations {
   }
 
   whyNotReady(): string[] {
-    const { isConnected = false, problem = "not started" } = this.#watch?.state ?? {};
-    if (isConnected || this.#table.size > 0) return [];
-    return [`the relay knows no exported service yet (no control plane: ${problem})`];
+    if (this.#watch === undefined) return ["the relay has not started yet"];
+    const reasons = this.#listing.whyNotReady(this.#table.hasSaved, this.#watch.state);
+    return reasons.map((reason) => `at the relay, ${reason}`);
   }
 
   /** @returns the addresses to try, in order; none for an unknown name */
