@@ -235,7 +235,7 @@ export class DataPlane {
     return this.#watch?.lastHeardAtMs;
   }
 
-  readonly settingsOf = (service: ServiceKey) => this.table.entry(service)?.upstream;
+  readonly settingsOf = (service: ServiceKey) => this.table.use(service);
 
   instances(): RegistrationView[] {
     return this.#registrations?.views() ?? [];
@@ -248,7 +248,7 @@ export class DataPlane {
 
   /** Logs new moves to and from backups. @returns the current and recent moves of this process and its workers */
   reviewBackupMoves(): readonly BackupMoveReport[] {
-    const own = this.#moveReporter.review(this.table.upstreams());
+    const own = this.#moveReporter.review(this.table.inUse());
     this.#backupMoves = this.#watch?.shareBackupMoves?.(own) ?? own;
     return this.#backupMoves;
   }
@@ -297,7 +297,7 @@ export class DataPlane {
     this.#cancelTraffic = repeatTogether(clock, TRAFFIC_MS, () => {
       const served = this.#options.takeServed?.() ?? [];
       const callers = this.security?.secondPassed() ?? [];
-      const sent = this.#traffic.take(this.table.upstreams(), this.#gateway() ?? this.#sources());
+      const sent = this.#traffic.take(this.table.inUse(), this.#gateway() ?? this.#sources());
       if (!this.connection.isConnected) onReportsDropped(served.length);
       const all = [...sent, ...served, ...callers];
       this.#watch?.reportTraffic(
@@ -582,7 +582,7 @@ export class DataPlane {
   #subscribe(): void {
     const { subscribe } = this.#options.config;
     this.#configured = new Set(subscribe.map((of) => serviceKey(of.namespace, of.service)));
-    for (const { namespace, service } of subscribe) this.table.subscribe(namespace, service);
+    for (const { namespace, service } of subscribe) this.table.watch(namespace, service);
   }
 
   #newTable(): ServiceTable {

@@ -74,7 +74,7 @@ export class MeshSecurity {
       gate.review();
       return gate.take();
     });
-    for (const { externalAccess, stats } of this.#table.upstreams())
+    for (const { externalAccess, stats } of this.#table.inUse())
       if (externalAccess !== undefined) callers.push(...externalAccess.take(stats.inFlight > 0));
     return callers;
   }

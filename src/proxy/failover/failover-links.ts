@@ -36,6 +36,8 @@ export class FailoverLinks {
   readonly #identity: () => ServiceKey | undefined;
   readonly #trustDomainOf: (region: string) => string | undefined;
   readonly #links = new Map<ServiceRecord, Link[]>();
+  /** The reports ask every second, and the answer compares two whole lists of access rules. */
+  readonly #refusals = new WeakMap<ImportState, { inputs: unknown[]; why: string | undefined }>();
 
   /** @param identity returns the service in this process's certificate */
   constructor(
@@ -64,10 +66,17 @@ export class FailoverLinks {
   }
 
   /** @returns why the target's region may reject requests of this agent that the local service accepts */
-  whyRefused({ resources }: ServiceRecord, { record }: ImportState): string | undefined {
+  whyRefused({ resources }: ServiceRecord, state: ImportState): string | undefined {
+    const { record } = state;
     const caller = this.#identity();
     if (caller === undefined) return "this agent does not have the identity of a service";
-    return whyImportRefuses(record, caller, resources, this.#trustDomainOf(record.region));
+    const trustDomain = this.#trustDomainOf(record.region);
+    const inputs = [record, caller, resources, trustDomain];
+    const known = this.#refusals.get(state);
+    if (known?.inputs.every((one, i) => one === inputs[i])) return known.why;
+    const why = whyImportRefuses(record, caller, resources, trustDomain);
+    this.#refusals.set(state, { inputs, why });
+    return why;
   }
 
   /**

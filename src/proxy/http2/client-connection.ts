@@ -38,7 +38,6 @@ import { RequestHeaderBlock } from "./request-block.ts";
 import { readTrailers } from "./request-trailers.ts";
 import { ShedRequestCache } from "./shed-request-cache.ts";
 import { refuseStream } from "./stream-refusal.ts";
-import { type TickListener, ticker } from "./ticker.ts";
 import { agentBudget, MAX_CLIENT_BUDGET, WindowBudget } from "./window-budget.ts";
 
 /**
@@ -66,10 +65,7 @@ const AFTER_END = "it sent more after the end of its request";
 const EIGHT_BYTES = Buffer.alloc(8);
 
 /** A client's HTTP/2 connection. Each stream is a separate request, and gets its own endpoint. */
-export class Http2ClientConnection
-  extends Http2Connection
-  implements ClientConnectionRelay, TickListener
-{
+export class Http2ClientConnection extends Http2Connection implements ClientConnectionRelay {
   readonly answers = true;
   readonly address: string;
   readonly caller: InboundCaller | undefined;
@@ -159,13 +155,6 @@ export class Http2ClientConnection
     this.output.flush();
   }
 
-  ticked(tick: number): boolean {
-    for (const stream of this.streams.values()) {
-      if (stream.dueTick <= tick) stream.overdue();
-    }
-    return this.streams.size > 0;
-  }
-
   headers(id: number, bytes: Buffer, from: number, to: number, isEnd: boolean): void {
     if (id % 2 === 0)
       throw new ConnectionFault(PROTOCOL_ERROR, "a client's streams have odd numbers");
@@ -196,7 +185,6 @@ export class Http2ClientConnection
     this.#lastId = id;
     const stream = new Http2Stream(id, this, this.streamWindow, this.budget);
     stream.hasPeerEnded = isEnd;
-    if (this.streams.size === 0) ticker.add(this);
     this.streams.set(id, stream);
     if (this.streams.size > MAX_STREAMS || this.heldBytes > MAX_HELD_BYTES) {
       stream.reset(REFUSED_STREAM);

@@ -15,7 +15,7 @@ import {
 } from "./frames.ts";
 import { Http2Connection, undecodableBlockFault } from "./http2-connection.ts";
 import { Http2Stream, type StreamHandler } from "./http2-stream.ts";
-import { LivenessMonitor, PROBE_TIMEOUT_MS } from "./liveness.ts";
+import { AllowedSilence, LivenessMonitor, PROBE_TIMEOUT_MS } from "./liveness.ts";
 import { ResponseHeaderBlock } from "./response-block.ts";
 import { StreamTable } from "./stream-table.ts";
 import type { WindowBudget } from "./window-budget.ts";
@@ -74,6 +74,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   #maxStreams = 100;
   #maxHeaderBytes = Number.POSITIVE_INFINITY;
   readonly #liveness = new LivenessMonitor();
+  readonly #allowedSilence = new AllowedSilence();
   #resetCount = 0;
   /** The number of one-second sweeps for which new streams still avoid this connection. */
   #restSweeps = 0;
@@ -132,6 +133,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     this.#nextId += 2;
     this.streams.set(stream.id, stream);
     this.#users.set(stream.id, user);
+    this.#allowedSilence.lowerTo(user.maxSilenceMs);
     if (this.#nextId > MAX_STREAM_ID) this.leave();
     stream.headers(block, isEnd);
     stream.openWindow();
@@ -223,15 +225,15 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   #checkLiveness(): void {
     const liveness = this.#liveness;
     liveness.silentMs += SWEEP_INTERVAL_MS;
-    const overdue = [...this.streams.values()].filter(
-      ({ id }) => (this.#users.get(id)?.maxSilenceMs ?? 0) <= liveness.silentMs,
-    );
-    if (overdue.length === 0) return;
+    if (!this.#allowedSilence.isExceeded(liveness.silentMs, this.#users)) return;
     const step = liveness.check();
     // Probe with an empty SETTINGS frame. It is acknowledged like a ping, but gRPC servers may close a connection
     // because of pings.
     if (step === "probe") this.output.frame(SETTINGS, 0, 0, NOTHING, 0, 0);
     if (step !== "give-up") return;
+    const overdue = [...this.streams.values()].filter(
+      ({ id }) => (this.#users.get(id)?.maxSilenceMs ?? 0) <= liveness.silentMs,
+    );
     this.leave();
     const detail = `it did not answer a keepalive probe within ${PROBE_TIMEOUT_MS} ms`;
     for (const stream of overdue) this.failStream(stream, CANCEL, detail);

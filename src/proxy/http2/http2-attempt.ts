@@ -118,7 +118,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   #awaitConnection(): void {
     this.#openedBefore = this.#pool.openedCount;
     const connectTick = ticker.after(this.#limits.connectTimeoutMs);
-    this.#exchange.stream.dueTick = Math.min(this.#dueTick, connectTick);
+    this.#exchange.stream.timeOutAt(Math.min(this.#dueTick, connectTick));
   }
 
   #connectOverdue(): void {
@@ -149,7 +149,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     }
     this.#connection = connection;
     this.isSent = true;
-    exchange.stream.dueTick = this.#dueTick;
+    exchange.stream.timeOutAt(this.#dueTick);
     const block = exchange.traffic === "grpc" ? this.#headOfCall() : this.#block;
     this.#stream = connection.openRequestStream(block, !exchange.hasBody, this);
     exchange.replay();
@@ -350,7 +350,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   #awaitHead(): void {
     const { traffic, isUploaded, stream } = this.#exchange;
     if (traffic === "grpc" || !isUploaded || this.#phase !== "asked") return;
-    if (this.#stream?.hasQueuedData === false) stream.dueTick = ticker.after(this.#timeoutMs);
+    if (this.#stream?.hasQueuedData === false) stream.timeOutAt(ticker.after(this.#timeoutMs));
   }
 
   /** The response timeout is extended during an upload, except for gRPC, whose deadline covers the whole call. */
@@ -359,7 +359,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     const hasQueuedData = this.#stream?.hasQueuedData === true;
     if (traffic !== "grpc" && (!isUploaded || hasQueuedData)) {
       if (pace.isMoving(this.#timeoutMs)) {
-        stream.dueTick = ticker.after(this.#timeoutMs);
+        stream.timeOutAt(ticker.after(this.#timeoutMs));
         return;
       }
       if (!hasQueuedData) {
@@ -393,7 +393,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
   /** Restarts the idle timeout. gRPC calls have none, because they may be silent until their deadline. */
   #moved(): void {
     const { traffic, stream } = this.#exchange;
-    if (traffic !== "grpc") stream.dueTick = ticker.after(this.#limits.idleTimeoutMs);
+    if (traffic !== "grpc") stream.timeOutAt(ticker.after(this.#limits.idleTimeoutMs));
   }
 
   get #grpcCode(): number {
@@ -457,7 +457,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, Http2ResponseR
     this.#stream = undefined;
     // Clear the timeout, unless the client's stream still needs it for queued response data.
     if (!this.#exchange.stream.hasQueuedData)
-      this.#exchange.stream.dueTick = Number.POSITIVE_INFINITY;
+      this.#exchange.stream.timeOutAt(Number.POSITIVE_INFINITY);
     if (stream !== undefined && this.#pool.whyLimited !== undefined) this.#lowerLimitIfLate();
     if (this.#exchange.traffic === "grpc") this.#learnMethod();
     stream?.abandon(end === "protocol-error" ? PROTOCOL_ERROR : CANCEL);

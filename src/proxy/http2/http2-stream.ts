@@ -11,7 +11,7 @@ import {
   WINDOW_UPDATE,
 } from "./frames.ts";
 import { type Http2LinkStats, ReceiveWindow } from "./receive-window.ts";
-import { ticker } from "./ticker.ts";
+import { type Timeout, ticker } from "./ticker.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
 export interface StreamHandler {
@@ -53,7 +53,7 @@ const LATE_RESET_MS = 200;
 const NOTHING = Buffer.alloc(0);
 
 /** One end of a stream. Sends as much as flow control allows, and queues the rest. */
-export class Http2Stream {
+export class Http2Stream implements Timeout {
   readonly id: number;
   user: StreamHandler | undefined;
   /** The peer's flow-control window for this stream. */
@@ -63,8 +63,9 @@ export class Http2Stream {
   isClosed = false;
   /** Whether this side has sent the head of its final response, or of its request. */
   isAnswered = false;
-  /** The timer tick at which the stream times out and `overdue` is called. */
+  /** The timer tick at which the stream times out and `overdue` is called; see `timeOutAt`. */
   dueTick = Number.POSITIVE_INFINITY;
+  queueIndex = -1;
   /** Whether the request is malformed. If so, the stream is reset after the response. Source: RFC 9113, 8.1.1. */
   isMalformed = false;
   /**
@@ -162,6 +163,11 @@ export class Http2Stream {
     this.#ended();
   }
 
+  /** Replaces the timeout. An infinite tick cancels it. */
+  timeOutAt(tick: number): void {
+    if (!this.isClosed) ticker.schedule(this, tick);
+  }
+
   overdue(): void {
     if (this.#last === undefined) this.user?.overdue();
     // The whole message is already queued, so a timeout means that the peer is not reading.
@@ -204,6 +210,7 @@ export class Http2Stream {
   /** Drops waiting data, and reports no further events. */
   close(): void {
     if (this.isClosed) return;
+    this.timeOutAt(Number.POSITIVE_INFINITY);
     this.isClosed = true;
     this.user = undefined;
     this.#carrier.heldBytes -= this.#held.length;
@@ -230,7 +237,9 @@ export class Http2Stream {
     // Each window update scans `blocked`, so list only the streams that are not blocked by their own windows.
     if (this.sendWindow > 0) this.#carrier.blocked.add(this);
     else this.#carrier.blocked.delete(this);
-    if (this.#last !== undefined) this.dueTick = ticker.after(MAX_UNREAD_MS);
+    // The client's stream has the timeouts for a request that its endpoint does not read.
+    if (this.#last !== undefined && this.#carrier.answers)
+      this.timeOutAt(ticker.after(MAX_UNREAD_MS));
   }
 
   #ended(): void {

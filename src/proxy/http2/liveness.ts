@@ -26,6 +26,31 @@ export class LivenessMonitor {
   }
 }
 
+/** A lower bound of the silence that the streams of a connection allow, so that quiet streams need no regular visit. */
+export class AllowedSilence {
+  #leastMs = Number.POSITIVE_INFINITY;
+  #starts = ClientKeepalive.starts;
+
+  /** Call for each new stream. */
+  lowerTo(maxSilenceMs: number): void {
+    if (maxSilenceMs < this.#leastMs) this.#leastMs = maxSilenceMs;
+  }
+
+  /** Whether the silence is too long for a stream. @param streams is read only if the bound cannot rule that out */
+  isExceeded(
+    silentMs: number,
+    streams: { values(): Iterable<{ readonly maxSilenceMs: number }> },
+  ): boolean {
+    const mayHaveKeepalive =
+      this.#starts !== ClientKeepalive.starts && silentMs >= KEEPALIVE_SILENCE_MS;
+    if (silentMs < this.#leastMs && !mayHaveKeepalive) return false;
+    this.#starts = ClientKeepalive.starts;
+    this.#leastMs = Number.POSITIVE_INFINITY;
+    for (const { maxSilenceMs } of streams.values()) this.lowerTo(maxSilenceMs);
+    return this.#leastMs <= silentMs;
+  }
+}
+
 /** How long a client's probe counts as keepalive: long enough for this agent's own probes to time out. */
 const PROBED_FOR_MS = KEEPALIVE_SILENCE_MS + PROBE_TIMEOUT_MS + 5_000;
 
@@ -34,6 +59,8 @@ const PROBED_FOR_MS = KEEPALIVE_SILENCE_MS + PROBE_TIMEOUT_MS + 5_000;
  * endpoints for such a client. A client without keepalive expects to keep waiting for a busy or paused endpoint.
  */
 export class ClientKeepalive {
+  /** Counts how often a client of this process has begun to use keepalive, which shortens the silence of its streams. */
+  static starts = 0;
   #leftMs = 0;
   #sentBytes = 0;
 
@@ -43,16 +70,21 @@ export class ClientKeepalive {
 
   /** Records a client's ping. A ping after new data only measures bandwidth. @param sentBytes the total sent so far */
   pinged(sentBytes: number): void {
-    if (sentBytes === this.#sentBytes) this.#leftMs = Number.POSITIVE_INFINITY;
+    if (sentBytes === this.#sentBytes) this.#extend(Number.POSITIVE_INFINITY);
     this.#sentBytes = sentBytes;
   }
 
   /** Records a liveness probe from the client. Only agents send probes, on behalf of their own clients. */
   probed(): void {
-    this.#leftMs = Math.max(this.#leftMs, PROBED_FOR_MS);
+    this.#extend(PROBED_FOR_MS);
   }
 
   waited(elapsedMs: number): void {
     this.#leftMs -= elapsedMs;
+  }
+
+  #extend(forMs: number): void {
+    if (!this.isUsed) ClientKeepalive.starts++;
+    this.#leftMs = Math.max(this.#leftMs, forMs);
   }
 }

@@ -28,7 +28,7 @@ export class SharedLimitSync {
     const elapsedMs = nowMs - this.#takenAtMs;
     this.#takenAtMs = nowMs;
     const shared = [];
-    for (const { key: service, limits } of this.#table.upstreams()) {
+    for (const { key: service, limits } of this.#table.inUse()) {
       for (const { limiter } of limits?.rates ?? [])
         if (limiter.spec.shared || (isOfAllRates && limiter.spec.at !== "instances"))
           shared.push({ service, limiter });

@@ -1,4 +1,9 @@
-import { AccessIndex, type IndexedAccess, type RuleSet, readIndexedAccess } from "../../identity/core/access-index.ts";
+import {
+  AccessIndex,
+  type IndexedAccess,
+  type RuleSet,
+  readIndexedAccess,
+} from "../../identity/core/access-index.ts";
 import {
   type RefusedRequest,
   whyNamespaceRefuses,
@@ -25,6 +30,7 @@ import {
 import type { Exchange } from "../exchange.ts";
 import { REQUEST_GRACE_MS } from "../upstream/long-connections.ts";
 import type { ServiceEntry } from "../upstream/service-table.ts";
+import { type OpenEntry, OpenRequests, type RequestGroup } from "./open-requests.ts";
 import { SERVICE_WAIT_MS } from "./request-path.ts";
 
 /** The most callers counted individually between two reports. Further anonymous callers share one row. */
@@ -47,16 +53,11 @@ export interface AccessGateDependencies {
   readonly identity: MeshIdentity;
 }
 
-export interface AdmittedRequest {
-  readonly exchange: Exchange;
+export interface AdmittedRequest extends OpenEntry<AdmittedRequest> {
   /** The path and query to send to the local program. */
   target: string;
   /** The changes that the service's guards make to the request and its response. */
   changes: MessageChanges | undefined;
-  /** The position in the gate's array of open requests. */
-  index: number;
-  /** When `review` first found that the request is no longer allowed. */
-  refusedAtMs: number | undefined;
 }
 
 interface CallerRow extends CallerTraffic {
@@ -89,8 +90,7 @@ export class AccessGate {
   #json: string | undefined;
   /** Keyed by identity, or by address for anonymous callers. */
   #rows = new Map<string, CallerRow>();
-  /** Not a Set: its discarded tables would keep ended requests alive until a full collection. */
-  readonly #open: AdmittedRequest[] = [];
+  readonly #open = new OpenRequests<AdmittedRequest>();
   readonly #waiting = new Set<() => void>();
   readonly #listeners = new Set<() => void>();
   #announcedRefusal: boolean | undefined;
@@ -197,18 +197,14 @@ export class AccessGate {
       exchange,
       target: typeof target === "string" ? target : exchange.path,
       changes: undefined,
-      index: this.#open.length,
-      refusedAtMs: undefined,
+      place: 0,
     };
-    this.#open.push(admitted);
+    this.#open.add(admitted);
     return admitted;
   }
 
   ended(admitted: AdmittedRequest): void {
-    const last = this.#open.pop();
-    if (last === undefined || last === admitted) return;
-    last.index = admitted.index;
-    this.#open[last.index] = last;
+    this.#open.delete(admitted);
   }
 
   /**
@@ -218,21 +214,26 @@ export class AccessGate {
   review(): void {
     this.#announceRefusal();
     const nowMs = this.#deps.clock.nowMs();
-    for (const admitted of [...this.#open]) {
-      const { exchange } = admitted;
+    for (const [group, exchange] of this.#open.groups()) {
       const row = this.#rowOf(exchange);
       // A restarted replica learns the method of a long stream only from here.
       noteCall(row, exchange);
       const verdict = this.#judge(exchange, row);
       if (typeof verdict === "string" || verdict.isAudit) {
-        admitted.refusedAtMs = undefined;
+        group.refusedAtMs = undefined;
         continue;
       }
-      admitted.refusedAtMs ??= nowMs;
+      group.refusedAtMs ??= nowMs;
+      this.#revoke(group, verdict.refusal, nowMs - group.refusedAtMs >= REQUEST_GRACE_MS);
+    }
+  }
+
+  #revoke({ members }: RequestGroup<AdmittedRequest>, why: string, isGraceOver: boolean): void {
+    for (const { exchange } of [...members]) {
       const isTunnel = exchange.traffic === "tcp" || exchange.header("upgrade") !== "";
-      if (!isTunnel && nowMs - admitted.refusedAtMs < REQUEST_GRACE_MS) continue;
-      this.#warn({ service: this.service, why: verdict.refusal }, "an open connection was ended");
-      exchange.revoke?.(`403: ${verdict.refusal}.`);
+      if (!isTunnel && !isGraceOver) continue;
+      this.#warn({ service: this.service, why }, "an open connection was ended");
+      exchange.revoke?.(`403: ${why}.`);
     }
   }
 
@@ -273,7 +274,10 @@ export class AccessGate {
     row.rules ??= allow.rulesFor(row.id, this.service);
     const target = allow.match(row.rules, exchange.method, exchange.path);
     if (target !== undefined) return target;
-    return { refusal: whyRulesRefuse(this.#described(exchange), row.rules, this.#isDefault), isAudit };
+    return {
+      refusal: whyRulesRefuse(this.#described(exchange), row.rules, this.#isDefault),
+      isAudit,
+    };
   }
 
   #described({

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
   aDelta,
   anEndpoint,
@@ -390,4 +390,21 @@ test("an external endpoint with the weight 0 is no candidate, even if it is the 
   expect(candidatesWith(0, 1)).toEqual(["api1:80"]);
   expect(candidatesWith(0, 0)).toEqual([]);
   expect(candidatesWith(1, 0)).toEqual(["api0:80"]);
+});
+
+test("periodic work covers a watched service only once it has been looked up", () => {
+  const { table, clock } = tableWith({ wantsAll: true });
+  table.watch("default", "configured");
+  for (const service of ["orders", "carts", "own", "unused"])
+    table.apply(aSnapshot([ENDPOINT_A], { service }), TEST_EPOCH);
+  const unused = table.entry(serviceKey("default", "unused"))?.upstream ?? expect.unreachable();
+  const visits = [vi.spyOn(unused.health, "review"), vi.spyOn(unused.restarts, "expire")];
+  table.lookup("default", "orders");
+  table.subscribe("default", "carts");
+  table.use(serviceKey("default", "own"));
+  table.review(clock.nowMs());
+  table.expireRestarts(clock.nowMs());
+  const keys = Array.from(table.inUse(), ({ key }) => key);
+  expect(keys).toEqual(["default/orders", "default/carts", "default/own"]);
+  for (const visit of visits) expect(visit).not.toHaveBeenCalled();
 });

@@ -55,6 +55,8 @@ export interface ServiceEntry extends ServiceRecord {
   /** The monotonic time of the last update, or of the save to disk; `undefined` if unknown. */
   updatedAtMs: number | undefined;
   isForbiddenReported: boolean;
+  /** Whether the service has been looked up for requests. Until then, it has no traffic that needs periodic work. */
+  isInUse: boolean;
   /** Set once the control plane has refused to send the service. */
   isRefused?: true;
 }
@@ -95,6 +97,10 @@ function endpointsOf({ external, set }: ServiceEntry): readonly Endpoint[] {
   return external ?? set.endpoints();
 }
 
+function isTimed({ restarts, deferredLoads }: UpstreamService): boolean {
+  return restarts.awaited.length > 0 || deferredLoads !== undefined;
+}
+
 export class ServiceTable implements WatchedServices, InFlightRequestSource {
   readonly wantsAll: boolean;
   readonly failovers: FailoverLinks | undefined;
@@ -108,6 +114,9 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
   onWaiting: (() => void) | undefined;
   /** The queues that hold requests. A change of any service wakes them, because it may be a fallback or a target. */
   readonly #occupied = new Set<WaitingRequests>();
+  readonly #inUse = new Set<UpstreamService>();
+  /** The services that await a restart or a deferred rebuild, whether they are in use or not. */
+  readonly #timed = new Set<UpstreamService>();
   readonly #followers = new Map<ServiceKey, Set<() => void>>();
   readonly #observers = new Set<() => void>();
   readonly #unused = new UnusedServices();
@@ -171,8 +180,27 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     for (const { upstream } of this.#entries.values()) yield upstream;
   }
 
+  /** Returns the services that `lookup`, `subscribe` or `use` has returned. All others are merely watched. */
+  inUse(): Iterable<UpstreamService> {
+    return this.#inUse;
+  }
+
   entry(key: ServiceKey): ServiceEntry | undefined {
     return this.#entries.get(key);
+  }
+
+  /** Like `entry`, for a caller that counts requests in the service. */
+  use(key: ServiceKey): UpstreamService | undefined {
+    const entry = this.#entries.get(key);
+    return entry && this.#use(entry);
+  }
+
+  #use(entry: ServiceEntry): UpstreamService {
+    if (!entry.isInUse) {
+      entry.isInUse = true;
+      this.#inUse.add(entry.upstream);
+    }
+    return entry.upstream;
   }
 
   /** @returns `undefined` until the service's endpoints have arrived, from a server or from disk. */
@@ -180,7 +208,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     const entry = this.#byName.get(namespace)?.get(service);
     if (entry === undefined || entry.origin === "waiting") return undefined;
     if (!entry.exists) this.#requested(entry.key);
-    return entry.upstream;
+    return this.#use(entry);
   }
 
   /**
@@ -213,15 +241,15 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     }
   }
 
-  /** Applies the passage of time to all services. Call about once a second. */
+  /** Applies the passage of time to the services. Call about once a second. */
   review(nowMs: number): void {
-    for (const { key, upstream } of this.#entries.values()) {
-      upstream.secondPassed();
+    for (const upstream of this.#timed) upstream.secondPassed();
+    for (const upstream of this.#inUse) {
       upstream.health.review(nowMs);
       const closed = upstream.diversions.review(nowMs);
       if (closed > 0)
         this.#options.log.info(
-          { service: key, closed },
+          { service: upstream.key, closed },
           "closed connections to a backup, so that their clients try the primary",
         );
     }
@@ -231,6 +259,13 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
 
   /** @returns the service's entry, new or existing; `undefined` for an invalid name, or when the table is full. */
   subscribe(namespace: string, service: string): ServiceEntry | undefined {
+    const entry = this.watch(namespace, service);
+    if (entry !== undefined) this.#use(entry);
+    return entry;
+  }
+
+  /** Like `subscribe`, for a service that may never be called. */
+  watch(namespace: string, service: string): ServiceEntry | undefined {
     const known = this.#entries.get(serviceKey(namespace, service));
     if (known !== undefined) {
       this.#requested(known.key);
@@ -407,6 +442,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
     const changes = entry.external ? undefined : result.changes;
     if (changes === undefined) entry.upstream.update(endpointsOf(entry));
     else entry.upstream.change(changes);
+    if (isTimed(entry.upstream)) this.#timed.add(entry.upstream);
     const { deferredLoads } = entry.upstream;
     if (deferredLoads) this.#options.longConnections?.review(entry.upstream, deferredLoads);
     this.#options.sessionDrains?.follow(entry.upstream, changes);
@@ -424,10 +460,11 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
 
   /** Stops holding requests for replacements that have not arrived by `nowMs`. Call about once a second. */
   expireRestarts(nowMs: number): void {
-    for (const { key, upstream } of this.#entries.values()) {
+    for (const upstream of this.#timed) {
+      if (!isTimed(upstream)) this.#timed.delete(upstream);
       if (!upstream.restarts.expire(nowMs)) continue;
       upstream.selectAgain();
-      this.#changed(key);
+      this.#changed(upstream.key);
     }
   }
 
@@ -475,6 +512,7 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
       updatedAtMs: undefined,
       unknownPolicy: "",
       isForbiddenReported: false,
+      isInUse: false,
     };
     this.#entries.set(key, entry);
     this.#byName
@@ -497,7 +535,11 @@ export class ServiceTable implements WatchedServices, InFlightRequestSource {
       this.#options.isConfigured?.(key) === true;
     if (isNeeded) return false;
     const entry = this.#entries.get(key);
-    if (entry !== undefined) this.failovers?.release(entry);
+    if (entry !== undefined) {
+      this.failovers?.release(entry);
+      this.#inUse.delete(entry.upstream);
+      this.#timed.delete(entry.upstream);
+    }
     if (entry?.isConfirmed === false) this.#unknownNames.collect(entry.upstream.stats);
     this.#entries.delete(key);
     const { namespace, service } = splitServiceKey(key);
