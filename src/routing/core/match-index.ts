@@ -1,3 +1,4 @@
+import { literalPrefixOf } from "./pattern-prefix.ts";
 import {
   type CompiledMatch,
   hostName,
@@ -7,8 +8,9 @@ import {
   sortByPrecedence,
 } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
+import type { TextSpec } from "./route-spec.ts";
 
-/** Finds the match with the highest precedence. Lookup time grows only with the number of regular expressions. */
+/** Finds the match with the highest precedence. Lookup time grows only with the matches that no index tells apart. */
 export class MatchIndex<Target> {
   /** All matches, in order of precedence. */
   readonly matches: readonly CompiledMatch<Target>[];
@@ -46,7 +48,7 @@ export class MatchIndex<Target> {
 
 class PathIndex<Target> {
   readonly #exact = new Map<string, SamePath<Target>>();
-  readonly #patterns: readonly CompiledMatch<Target>[];
+  readonly #patterns: BeginningIndex<Target> | undefined;
   readonly #prefixes = new Map<string, SamePath<Target>>();
   /** The lengths of the prefixes, the longest first. */
   readonly #lengths: readonly number[];
@@ -57,7 +59,12 @@ class PathIndex<Target> {
       this.#exact.set(path, new SamePath(those));
     for (const [path, those] of Map.groupBy(prefix, (one) => one.path))
       this.#prefixes.set(path, new SamePath(those));
-    this.#patterns = regex;
+    this.#patterns =
+      regex.length > 0
+        ? new BeginningIndex(regex.entries(), ({ pattern }) =>
+            literalPrefixOf(pattern?.source ?? ""),
+          )
+        : undefined;
     this.#lengths = [...new Set(prefix.map(({ path }) => path.length))];
   }
 
@@ -69,9 +76,8 @@ class PathIndex<Target> {
     const path = withoutQuery(target);
     const exact = this.#exact.size > 0 && this.#exact.get(path)?.find(request, target, caller);
     if (exact) return exact;
-    for (const match of this.#patterns) {
-      if (match.pattern?.test(path) && holds(match, request, target, caller)) return match;
-    }
+    const byPattern = this.#patterns?.find(path, request, target, caller);
+    if (byPattern !== undefined) return byPattern;
     for (const length of this.#lengths) {
       if (length !== path.length && path[length] !== "/") continue;
       const found = this.#prefixes.get(path.slice(0, length))?.find(request, target, caller);
@@ -81,29 +87,53 @@ class PathIndex<Target> {
   }
 }
 
+/** A match with its position in the order of precedence. */
+type Ranked<Target> = readonly [rank: number, match: CompiledMatch<Target>];
+
+/** Tests only the matches that require a beginning which the path, or the value of a field, has. */
+class BeginningIndex<Target> {
+  readonly #byBeginning: ReadonlyMap<string, readonly Ranked<Target>[]>;
+  /** The lengths of the beginnings, the longest first. */
+  readonly #lengths: readonly number[];
+
+  constructor(
+    matches: Iterable<Ranked<Target>>,
+    beginningOf: (match: CompiledMatch<Target>) => string,
+  ) {
+    this.#byBeginning = Map.groupBy(matches, ([, match]) => beginningOf(match));
+    const lengths = new Set(this.#byBeginning.keys().map(({ length }) => length));
+    this.#lengths = [...lengths].sort((a, b) => b - a);
+  }
+
+  /** @param rival is returned unless a match with a higher precedence holds */
+  find(
+    text: string,
+    request: RouteRequest,
+    target: string,
+    caller: () => string,
+    rival?: Ranked<Target>,
+  ): CompiledMatch<Target> | undefined {
+    let best = rival;
+    for (const length of this.#lengths) {
+      const those = length <= text.length && this.#byBeginning.get(text.slice(0, length));
+      if (those) best = firstBefore(best, those, text, request, target, caller);
+    }
+    return best?.[1];
+  }
+}
+
 /** Up to this many matches, a linear scan is faster than an index. */
 const MAX_SCANNED = 4;
 
 /** The matches that share a host and path. Large sets are indexed by one field, such as a tenant header. */
 class SamePath<Target> {
-  readonly #field: RequestField | undefined;
-  readonly #byValue = new Map<string, CompiledMatch<Target>[]>();
-  /** The matches that require no exact value of the indexed field. */
-  readonly #others: CompiledMatch<Target>[] = [];
-  readonly #ranks: ReadonlyMap<CompiledMatch<Target>, number> | undefined;
+  readonly #matches: readonly CompiledMatch<Target>[];
+  readonly #index: FieldIndex<Target> | undefined;
 
   constructor(matches: readonly CompiledMatch<Target>[]) {
     const field = matches.length > MAX_SCANNED ? mostSelectiveField(matches) : undefined;
-    this.#field = field;
-    this.#ranks = field && new Map(matches.map((match, rank) => [match, rank]));
-    for (const match of matches) {
-      const value = match.conditions.find(
-        ({ source, name }) => source === field?.source && name === field.name,
-      )?.text.exact;
-      if (value === undefined) this.#others.push(match);
-      else if (this.#byValue.get(value)?.push(match) === undefined)
-        this.#byValue.set(value, [match]);
-    }
+    this.#matches = matches;
+    this.#index = field && new FieldIndex(field, matches);
   }
 
   find(
@@ -111,24 +141,74 @@ class SamePath<Target> {
     path: string,
     caller: () => string,
   ): CompiledMatch<Target> | undefined {
-    const other = firstOf(this.#others, request, path, caller);
-    if (this.#field === undefined) return other;
-    const indexed = this.#byValue.get(readField(this.#field, request, path, caller));
-    const found = indexed && firstOf(indexed, request, path, caller);
-    if (found === undefined || other === undefined) return found ?? other;
-    return (this.#ranks?.get(found) ?? 0) < (this.#ranks?.get(other) ?? 0) ? found : other;
+    return this.#index === undefined
+      ? firstOf(this.#matches, request, path, caller)
+      : this.#index.find(request, path, caller);
   }
 }
 
-/** Returns the field with the most distinct exact values. */
+class FieldIndex<Target> {
+  readonly #field: RequestField;
+  readonly #byValue: ReadonlyMap<string | undefined, readonly Ranked<Target>[]>;
+  /** The matches that require no exact value of the field. */
+  readonly #others: BeginningIndex<Target>;
+
+  constructor(field: RequestField, matches: readonly CompiledMatch<Target>[]) {
+    const textOf = ({ conditions }: CompiledMatch<Target>): TextSpec =>
+      conditions.find(({ source, name }) => source === field.source && name === field.name)?.text ??
+      {};
+    this.#field = field;
+    this.#byValue = Map.groupBy(matches.entries(), ([, match]) => textOf(match).exact);
+    this.#others = new BeginningIndex(this.#byValue.get(undefined) ?? [], (match) =>
+      beginningOf(textOf(match)),
+    );
+  }
+
+  find(
+    request: RouteRequest,
+    path: string,
+    caller: () => string,
+  ): CompiledMatch<Target> | undefined {
+    const value = readField(this.#field, request, path, caller);
+    const exact = this.#byValue.get(value);
+    const rival = exact && firstBefore(undefined, exact, value, request, path, caller);
+    return this.#others.find(value, request, path, caller, rival);
+  }
+}
+
+/** Returns text with which every value that fulfils a condition begins. */
+function beginningOf({ exact, prefix, regex }: TextSpec): string {
+  return exact ?? prefix ?? literalPrefixOf(`^(?:${regex ?? ""})$`);
+}
+
+/** Returns the field with the most distinct required values or beginnings. */
 function mostSelectiveField(matches: readonly CompiledMatch<unknown>[]): RequestField | undefined {
-  const exact = matches.flatMap(({ conditions }) => conditions.filter(({ text }) => text.exact));
-  const groups = [...Map.groupBy(exact, ({ source, name }) => `${source} ${name}`).values()];
+  const known = matches.flatMap(({ conditions }) =>
+    conditions.filter(({ text }) => beginningOf(text)),
+  );
+  const groups = [...Map.groupBy(known, ({ source, name }) => `${source} ${name}`).values()];
   const counted = groups.map((group) => ({
     field: group[0],
-    count: new Set(group.map(({ text }) => text.exact)).size,
+    count: new Set(group.map(({ text }) => beginningOf(text))).size,
   }));
   return counted.sort((a, b) => b.count - a.count)[0]?.field;
+}
+
+/** Returns the first match that holds and precedes `best`, or else `best`. @param text is tested by a path's expression */
+function firstBefore<Target>(
+  best: Ranked<Target> | undefined,
+  matches: readonly Ranked<Target>[],
+  text: string,
+  request: RouteRequest,
+  target: string,
+  caller: () => string,
+): Ranked<Target> | undefined {
+  for (const ranked of matches) {
+    if (best !== undefined && ranked[0] > best[0]) break;
+    const match = ranked[1];
+    if (match.pattern?.test(text) !== false && holds(match, request, target, caller)) return ranked;
+  }
+  return best;
 }
 
 function firstOf<Target>(
