@@ -1,9 +1,9 @@
 import type { z } from "zod";
-import type { FieldViolation } from "../core/mesh-error.ts";
+import { type FieldViolation, MeshError } from "../core/mesh-error.ts";
 import { invalidArgument, MAX_VIOLATIONS } from "../core/violations.ts";
 import { type SchemaMistake, unknownKeyAdvice, validate } from "./schema-mistakes.ts";
 import { coerceToSchemaTypes } from "./typed-values.ts";
-import { readYaml, unreadableFileError, type YamlDocument } from "./yaml-reader.ts";
+import { readYamlEntries, unreadableFileError, type YamlDocument } from "./yaml-reader.ts";
 
 export interface DocumentKind<Content> {
   /** The kind's name in error messages, such as `a policy`. */
@@ -39,9 +39,13 @@ export function parseDocuments<Content, Result>(
 ): Result[] {
   const found: FieldViolation[] = [];
   const results: Result[] = [];
-  const documents = documentsOf(path, text, kind);
-  for (const [index, { content, lineOf }] of documents.entries()) {
-    const place = documents.length === 1 ? path : `${path} #${index + 1}`;
+  let invalidCount = 0;
+  for (const { content, lineOf, place } of documentsOf(path, text, kind)) {
+    // No more violations can be shown, and reading a large file of another program would take minutes.
+    if (invalidCount > MAX_VIOLATIONS) {
+      const { code, message, detail } = invalidArgument(found);
+      throw new MeshError(code, `${message}; the rest of ${path} was not read`, detail);
+    }
     const { data, mistakes } = validate(
       kind.schema,
       coerceToSchemaTypes(content, kind.types ?? kind.schema),
@@ -49,6 +53,7 @@ export function parseDocuments<Content, Result>(
     if (mistakes !== undefined) {
       for (const one of violationsOf(place, content, mistakes, kind, MAX_VIOLATIONS - found.length))
         found.push(one);
+      invalidCount++;
       continue;
     }
     const { result, violations } = accept(data, place, lineOf);
@@ -61,26 +66,26 @@ export function parseDocuments<Content, Result>(
   return results;
 }
 
-function documentsOf(
+/** Reads the documents one at a time, each with its place for messages. */
+function* documentsOf(
   path: string,
   text: string,
   { name, example, maxMib }: Pick<DocumentKind<unknown>, "name" | "example" | "maxMib">,
-): YamlDocument[] {
+): Generator<YamlDocument & { readonly place: string }> {
+  const all = () => readYamlEntries(path, text, maxMib).filter(({ content }) => content !== null);
   // A parsed document uses 100 times the memory of its text, so parse again when a line number is needed.
-  const lineIn = (index: number, at: readonly PropertyKey[]): number => {
-    let before = index;
-    for (const { lineOf } of readYaml(path, text, maxMib)) if (before-- === 0) return lineOf(at);
-    return 1;
-  };
-  const contents = Array.from(readYaml(path, text, maxMib), ({ content }) => content);
-  const all = contents.flatMap((content, index): YamlDocument[] =>
-    Array.isArray(content)
-      ? content.map((item, i) => ({ content: item, lineOf: (at) => lineIn(index, [i, ...at]) }))
-      : [{ content, lineOf: (at) => lineIn(index, at) }],
-  );
-  const present = all.filter(({ content }) => content !== null);
-  if (present.length > 0) return present;
-  throw unreadableFileError(`${path} holds no ${name.replace(/^an? /, "")}; write ${example}`);
+  const lineIn = (index: number) => (at: readonly PropertyKey[]) =>
+    all().drop(index).next().value?.lineOf(at) ?? 1;
+  const contents = all().map(({ content }) => content);
+  let current = contents.next();
+  if (current.done)
+    throw unreadableFileError(`${path} holds no ${name.replace(/^an? /, "")}; write ${example}`);
+  for (let index = 0; !current.done; index++) {
+    const next = contents.next();
+    const place = index === 0 && next.done ? path : `${path} #${index + 1}`;
+    yield { content: current.value, lineOf: lineIn(index), place };
+    current = next;
+  }
 }
 
 /** @param adviceCount how many more violations are shown. Advice for the others would only take time. */

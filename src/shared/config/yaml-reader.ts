@@ -14,12 +14,28 @@ import {
 import { MeshError } from "../core/mesh-error.ts";
 import { printableAscii, quoteUntrusted, utf8Length } from "../core/text.ts";
 import { UnquotedScalar } from "./typed-values.ts";
+import {
+  markTakenEntries,
+  type OpenList,
+  takeFinishedEntries,
+  topLevelListOf,
+} from "./yaml-list-parts.ts";
 
 /** The nesting limit, which keeps the recursive parser from overflowing the stack. Settings need only six levels. */
 const MAX_DEPTH = 32;
 
 /** The value limit per MiB of allowed file size. Real files have fewer, and each value needs 1 kB to parse. */
 const MAX_VALUES_A_MIB = 100_000;
+
+/** The limits for one document or one entry of a top-level list, which is parsed whole. The largest resource is well within them. */
+const MAX_ENTRY_VALUES = 100_000;
+const MAX_ENTRY_MIB = 4;
+
+/** A long list is composed in parts of about this many characters. */
+export const PART_LENGTH = 4_096;
+
+const HAS_ENTRY = "has a document or list entry";
+const VALUES = "values, counting those that an alias repeats";
 
 const VALUE_TOKENS =
   /^(scalar|.*-scalar|alias|flow-.*-start|seq-item-ind|explicit-key-ind|doc-start)$/;
@@ -39,40 +55,47 @@ export interface YamlDocument {
  * @throws MeshError INVALID_ARGUMENT that names the line, or the limit.
  */
 export function* readYaml(path: string, text: string, maxMib = 1): Generator<YamlDocument> {
-  if (utf8Length(text) > maxMib * 2 ** 20)
-    throw unreadableFileError(`${path} is larger than ${maxMib} MiB`);
-  const source = new YamlSource(path, maxMib * MAX_VALUES_A_MIB);
-  // YAML counts a lone CR as a line break; the parser does not, so a first comment would hide the whole file.
-  for (const document of source.documents(text.replace(/\r\n?/g, "\n"))) {
-    const content = source.contentOf(document);
-    yield { content, lineOf: (at) => source.lines.linePos(offsetOf(document.contents, at)).line };
-  }
+  yield* new YamlSource(path, text, maxMib, false).read();
+}
+
+/** Like `readYaml`, but yields each entry of a top-level list as a document. Memory does not grow with the list. */
+export function* readYamlEntries(path: string, text: string, maxMib = 1): Generator<YamlDocument> {
+  yield* new YamlSource(path, text, maxMib, true).read();
 }
 
 class YamlSource {
-  readonly lines = new LineCounter();
+  readonly #lines = new LineCounter();
   readonly #path: string;
+  readonly #text: string;
   readonly #maxValues: number;
+  readonly #splitsLists: boolean;
+  readonly #parser = new Parser(this.#lines.addNewLine);
+  // The composer's check for duplicate keys takes quadratic time.
+  readonly #composer = new Composer({ uniqueKeys: false });
   #anchors = new Map<
     string,
     { readonly value: unknown; readonly count: number; readonly depth: number }
   >();
-  /** The number of values, including those that aliases repeat. */
+  /** The number of values, including those that aliases repeat, and that number when the current entry began. */
   #valueCount = 0;
+  #valuesBeforeEntry = 0;
   #deepest = 0;
   #failure: MeshError | undefined;
+  /** Whether the next composed document is a further part of a list, and so begins with an empty entry. */
+  #isContinued = false;
 
-  constructor(path: string, maxValues: number) {
+  constructor(path: string, text: string, maxMib: number, splitsLists: boolean) {
+    if (utf8Length(text) > maxMib * 2 ** 20)
+      throw unreadableFileError(`${path} is larger than ${maxMib} MiB`);
     this.#path = path;
-    this.#maxValues = maxValues;
-  }
-
-  documents(text: string): Iterable<Document.Parsed> {
-    // The composer's check for duplicate keys takes quadratic time.
-    const composer = new Composer({ uniqueKeys: false });
+    // YAML counts a lone CR as a line break; the parser does not, so a first comment would hide the whole file.
+    this.#text = text.replace(/\r\n?/g, "\n");
+    this.#maxValues = maxMib * MAX_VALUES_A_MIB;
+    this.#splitsLists = splitsLists;
+    this.#lines.addNewLine(0);
     // Fail at the first error. By default, the composer collects all errors, each with a stack trace.
     Reflect.set(
-      composer,
+      this.#composer,
       "onError",
       (
         at: number | number[] | { offset: number },
@@ -82,34 +105,69 @@ class YamlSource {
       ) => {
         if (isWarning) return;
         const offset = typeof at === "object" && "offset" in at ? at.offset : [at].flat()[0];
-        this.#fail(offset, `is not YAML: ${pasteMistakeAt(text, offset) ?? message}`);
+        this.#fail(offset, `is not YAML: ${pasteMistakeAt(this.#text, offset) ?? message}`);
       },
     );
-    return composer.compose(this.#tokens(text));
   }
 
-  contentOf({ contents, errors: [error] }: Document.Parsed): unknown {
-    if (error !== undefined) this.#fail(error.pos[0], `is not YAML: ${error.message}`);
-    this.#anchors = new Map();
-    return this.#valueOf(contents, 0);
-  }
-
-  *#tokens(text: string): Generator<CST.Token> {
-    const parser = new Parser(this.lines.addNewLine);
-    this.lines.addNewLine(0);
-    let [count, indicators] = [0, 0];
-    for (const lexeme of new Lexer().lex(text)) {
+  *read(): Generator<YamlDocument> {
+    const parser = this.#parser;
+    const tally = new LexemeTally();
+    // The composer applies a directive only to the first part of a list.
+    let maySplit = this.#splitsLists;
+    let splitAt = PART_LENGTH;
+    for (const lexeme of new Lexer().lex(this.#text)) {
       for (const token of parser.next(lexeme)) {
-        if (token.type === "error") this.#fail(token.offset, `is not YAML: ${token.message}`);
-        yield token;
+        maySplit &&= token.type !== "directive";
+        yield* this.#compose(token);
       }
-      // Count colons and commas too, because they use memory even if no values follow them.
-      count += VALUE_TOKENS.test(CST.tokenType(lexeme) ?? "") ? 1 : 0;
-      if (lexeme === ":" || lexeme === ",") indicators++;
+      const list = maySplit ? topLevelListOf(parser) : undefined;
+      tally.add(lexeme, list?.items.at(-1) ?? parser.stack[0]);
       // Subtract 2 for the document and a scalar, which are also on the parser's stack.
-      this.#limit(parser.offset, Math.max(count, indicators), parser.stack.length - 2);
+      this.#limit(parser.offset, tally.total, tally.ofEntry, parser.stack.length - 2);
+      if (tally.lengthOfEntry > MAX_ENTRY_MIB * 2 ** 20)
+        this.#fail(parser.offset - lexeme.length, `${HAS_ENTRY} larger than ${MAX_ENTRY_MIB} MiB`);
+      if (list === undefined || parser.offset < splitAt || !tally.hasBegunEntry) continue;
+      splitAt = parser.offset + PART_LENGTH;
+      yield* this.#finishedEntries(list);
     }
-    yield* parser.end();
+    for (const token of parser.end()) yield* this.#compose(token);
+    for (const document of this.#composer.end()) yield* this.#entriesOf(document);
+  }
+
+  *#compose(token: CST.Token): Generator<YamlDocument> {
+    if (token.type === "error") this.#fail(token.offset, `is not YAML: ${token.message}`);
+    for (const document of this.#composer.next(token)) yield* this.#entriesOf(document);
+  }
+
+  *#finishedEntries(list: OpenList): Generator<YamlDocument> {
+    if (list.items.length < 2) return;
+    for (const token of takeFinishedEntries(this.#parser, list)) yield* this.#compose(token);
+    for (const part of this.#composer.end()) {
+      const entries = isSeq(part.contents) ? part.contents.items : [];
+      if (list.type === "flow-collection") entries.pop();
+      markTakenEntries(list, entries.at(-1)?.range?.[2] ?? list.offset);
+      yield* this.#entriesOf(part);
+    }
+    this.#isContinued = true;
+  }
+
+  *#entriesOf({ contents, errors: [error] }: Document.Parsed): Generator<YamlDocument> {
+    if (error !== undefined) this.#fail(error.pos[0], `is not YAML: ${error.message}`);
+    const isContinued = this.#isContinued;
+    this.#isContinued = false;
+    if (!isContinued) this.#anchors = new Map();
+    const entry = (node: unknown, within: readonly number[]): YamlDocument => {
+      this.#valuesBeforeEntry = this.#valueCount;
+      return {
+        content: this.#valueOf(node, within.length),
+        lineOf: (at) => this.#lines.linePos(offsetOf(contents, [...within, ...at])).line,
+      };
+    };
+    if (!this.#splitsLists || !isSeq(contents)) yield entry(contents, []);
+    else
+      for (let i = isContinued ? 1 : 0; i < contents.items.length; i++)
+        yield entry(contents.items[i], [i]);
   }
 
   #valueOf(node: unknown, depth: number): unknown {
@@ -164,25 +222,57 @@ class YamlSource {
   #count(offset: number | undefined, values: number, depth: number): void {
     this.#valueCount += values;
     this.#deepest = Math.max(this.#deepest, depth);
-    this.#limit(offset, this.#valueCount, depth);
+    this.#limit(offset, this.#valueCount, this.#valueCount - this.#valuesBeforeEntry, depth);
   }
 
-  #limit(offset: number | undefined, values: number, depth: number): void {
+  #limit(offset: number | undefined, values: number, ofEntry: number, depth: number): void {
     if (depth > MAX_DEPTH) this.#fail(offset, `is nested more than ${MAX_DEPTH} levels deep`);
-    if (values <= this.#maxValues) return;
-    this.#fail(
-      offset,
-      `has more than ${this.#maxValues} values, counting those that an alias repeats`,
-    );
+    if (values > this.#maxValues) this.#fail(offset, `has more than ${this.#maxValues} ${VALUES}`);
+    if (ofEntry > MAX_ENTRY_VALUES)
+      this.#fail(offset, `${HAS_ENTRY} with more than ${MAX_ENTRY_VALUES} ${VALUES}`);
   }
 
   /** Always throws the first failure, because the composer catches it and reports it as a new error. */
   #fail(offset: number | undefined, why: string): never {
-    const { line, col } = this.lines.linePos(offset ?? 0);
+    const { line, col } = this.#lines.linePos(offset ?? 0);
     this.#failure ??= unreadableFileError(
       `${this.#path}:${line}:${col} ${printableAscii(why.slice(0, 200))}`,
     );
     throw this.#failure;
+  }
+}
+
+/** Counts what the parser holds, before anything is composed. */
+class LexemeTally {
+  /** Whether the last lexeme began a document or an entry of a top-level list. */
+  hasBegunEntry = false;
+  lengthOfEntry = 0;
+  #values = 0;
+  /** Colons and commas use memory even if no values follow them. */
+  #indicators = 0;
+  #valuesBefore = 0;
+  #indicatorsBefore = 0;
+  #entry: object | undefined;
+
+  get total(): number {
+    return Math.max(this.#values, this.#indicators);
+  }
+
+  get ofEntry(): number {
+    return Math.max(this.#values - this.#valuesBefore, this.#indicators - this.#indicatorsBefore);
+  }
+
+  add(lexeme: string, entry: object | undefined): void {
+    this.hasBegunEntry = entry !== this.#entry;
+    if (this.hasBegunEntry) {
+      this.#entry = entry;
+      this.#valuesBefore = this.#values;
+      this.#indicatorsBefore = this.#indicators;
+      this.lengthOfEntry = 0;
+    }
+    this.lengthOfEntry += lexeme.length;
+    if (VALUE_TOKENS.test(CST.tokenType(lexeme) ?? "")) this.#values++;
+    if (lexeme === ":" || lexeme === ",") this.#indicators++;
   }
 }
 

@@ -1,4 +1,4 @@
-import { type Document, isCollection, isSeq, parse, parseAllDocuments } from "yaml";
+import { Composer, type Document, isCollection, isSeq, LineCounter, Parser, parse } from "yaml";
 import { z } from "zod";
 import { describeExpectation } from "../../../shared/config/expected-values.ts";
 import { MeshError } from "../../../shared/core/mesh-error.ts";
@@ -69,11 +69,14 @@ export function injectManifests(
   target: Target,
 ): { readonly documents: string[]; readonly notes: string[] } {
   const notes: string[] = [];
-  // Kubernetes reads YAML 1.1, where `on` is a boolean and `0644` is octal. Scalars keep their spelling.
-  const documents = parseAllDocuments(text, { version: "1.1" }).map((document) => {
+  const lines = new LineCounter();
+  const documents = Array.from(documentsOf(text, lines), (document) => {
     try {
       const [error] = document.errors;
-      if (error !== undefined) throw new Error(error.message.split("\n")[0]);
+      if (error !== undefined) {
+        const { line, col } = lines.linePos(error.pos[0]);
+        throw new Error(`${error.message} at line ${line}, column ${col}`);
+      }
       notes.push(...injectObject(document, [], document.toJS(), target));
       return document.toString({ lineWidth: 0, directives: false });
     } catch (error) {
@@ -81,6 +84,12 @@ export function injectManifests(
     }
   });
   return { documents, notes };
+}
+
+/** Parses one document at a time, because a syntax tree needs 100 times the memory of its text. */
+function documentsOf(text: string, lines?: LineCounter): Generator<Document.Parsed> {
+  // Kubernetes reads YAML 1.1, where `on` is a boolean and `0644` is octal. Scalars keep their spelling.
+  return new Composer({ version: "1.1" }).compose(new Parser(lines?.addNewLine).parse(text));
 }
 
 function injectObject(
@@ -137,9 +146,11 @@ export function findSurroundings(
   const within = (object: Manifest | null): unknown[] =>
     Array.isArray(object?.items) ? object.items.flatMap(within) : [object];
   const objects = texts
-    .flatMap((text) => parseAllDocuments(text, { version: "1.1" }))
+    .values()
+    .flatMap((text) => documentsOf(text))
     .filter(({ errors }) => errors.length === 0)
-    .flatMap((document) => within(document.toJS()));
+    .flatMap((document) => within(document.toJS()))
+    .toArray();
   const of = (schema: z.ZodType) => objects.filter((one) => schema.safeParse(one).success);
   return {
     services: of(serviceSchema) as ServiceObject[],
