@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { aTrafficReport, equalLatencies } from "../../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../../shared/core/names.ts";
 import { NO_CONNECTIONS } from "./connection-counts.ts";
+import { TrafficBreakdown } from "./health/traffic-breakdown.ts";
 import { ReportBatcher, reportIntervalSeconds } from "./report-batcher.ts";
 import { TrafficStore } from "./traffic-store.ts";
 import { UnreportedTrafficFinder } from "./unreported-traffic.ts";
@@ -59,6 +60,37 @@ test("an instance's rates are steady at every moment, whatever the sizes and pha
     for (const rate of [traffic?.perSecond, traffic?.inFlight, requests?.perSecond])
       expect(rate).toBeCloseTo(120, 1);
   }
+});
+
+test.for([7, 8, 9])(
+  "a busy report in second %i does not multiply the gauges that follow it",
+  (busySecond) => {
+    const store = new TrafficStore();
+    for (let second = busySecond; second < 40; second++) {
+      const nowMs = second * 1_000;
+      const counts = second === busySecond ? { succeeded: 3_000 } : { ejectedBy: 3 };
+      if ((second - busySecond) % 3 === 0)
+        store.record(aTrafficReport({ endpoints: [counts], seconds: 3 }), "all", nowMs);
+      const [instance] = store.of(serviceKey("default", "orders"), nowMs)?.endpoints(nowMs) ?? [];
+      expect(instance?.traffic.ejectedBy).toBeLessThanOrEqual(1.5);
+    }
+  },
+);
+
+test("batched reports give the diagnosis the same evidence as reports sent every second", () => {
+  const evidenceWith = (seconds: number) => {
+    const batcher = aBatcher(seconds);
+    const breakdown = new TrafficBreakdown({ countDelayed: () => 0, countSlow: () => 0 });
+    const delivering = { ...NO_CONNECTIONS, open: 1, receivedBytes: 9 };
+    const report = aTrafficReport({ endpoints: [{ failed: 1, connections: delivering }] });
+    for (let nowMs = 1_000; nowMs <= 6_000; nowMs += 1_000)
+      for (const sent of batcher.pass([report], nowMs))
+        if (!sent.isServed) breakdown.record(sent, undefined, nowMs);
+    const [instance] = breakdown.instances(6_000).values();
+    return instance?.failed;
+  };
+  for (const seconds of [1, 3])
+    expect(evidenceWith(seconds)).toMatchObject({ bad: 6, total: 12, badSeconds: 6 });
 });
 
 test("splitting a report into seconds loses no counts to rounding", () => {

@@ -4,6 +4,12 @@ import { STATS_WINDOW } from "./stats-windows.ts";
 const LENGTH = (STATS_WINDOW.sliceMs * (STATS_WINDOW.pastSlices + 1)) / 1_000 + 4;
 
 /**
+ * Steady traffic never has a lower factor. After a sudden drop, a large report from before the window would otherwise
+ * multiply the few failures and gauges that the window holds.
+ */
+const MIN_EXCESS = 0.8;
+
+/**
  * Corrects the rates of counters that take a report of several seconds at once. Without it, steady traffic would
  * appear to rise and fall with the number of reports that happen to lie in the window.
  */
@@ -37,6 +43,6 @@ export class ReportSpread {
     let spread = added;
     for (let second = Math.max(0, Math.floor(fromMs / 1_000)); second <= last; second++)
       spread += this.#differences[second % LENGTH] ?? 0;
-    return added === 0 ? 1 : added / spread;
+    return added === 0 ? 1 : Math.max(MIN_EXCESS, added / spread);
   }
 }

@@ -1,5 +1,5 @@
 import { formatRequestResult } from "../../../shared/core/request-outcome.ts";
-import type { EndpointTraffic, RequestCount } from "../traffic-report.ts";
+import type { EndpointTraffic, OutboundTraffic, RequestCount } from "../traffic-report.ts";
 import { type Streak, StreakCounter } from "./streak.ts";
 
 /** Callers report within this time of each other, so a success after it shows that no caller ejects the instance. */
@@ -21,6 +21,7 @@ export interface AttemptEvidence {
 
 /** The attempts at one instance within one report. */
 export interface AttemptSample {
+  readonly seconds: number;
   total: number;
   failed: number;
   delayed: number;
@@ -30,12 +31,11 @@ export interface AttemptSample {
 
 /** Combines a report's attempts and requests by instance. */
 export function attemptSamples(
-  endpoints: readonly EndpointTraffic[],
-  requests: readonly RequestCount[],
+  { endpoints, requests, seconds }: Pick<OutboundTraffic, "endpoints" | "requests" | "seconds">,
   countDelayed: (row: RequestCount) => number,
 ): Map<string, AttemptSample> {
   const samples = new Map<string, AttemptSample>();
-  for (const endpoint of endpoints) samples.set(endpoint.id, sampleOf(endpoint));
+  for (const endpoint of endpoints) samples.set(endpoint.id, sampleOf(endpoint, seconds));
   for (const row of requests) {
     const sample = samples.get(row.endpoint);
     if (sample === undefined || row.outcome === "client_error") continue;
@@ -50,12 +50,12 @@ export function attemptSamples(
   return samples;
 }
 
-function sampleOf(endpoint: EndpointTraffic): AttemptSample {
+function sampleOf(endpoint: EndpointTraffic, seconds: number): AttemptSample {
   const { succeeded, failed, cancelled, ejectedBy, retried, connections } = endpoint;
   // An open connection is counted only when it closes, so a second in which it delivers data stands for a success.
-  const total = succeeded + failed + cancelled + (connections?.receivedBytes ? 1 : 0);
+  const total = succeeded + failed + cancelled + (connections?.receivedBytes ? seconds : 0);
   const cause = retried?.[0] === undefined ? "" : formatRequestResult(retried[0]);
-  return { total, failed, delayed: 0, isEjected: ejectedBy > 0, cause };
+  return { seconds, total, failed, delayed: 0, isEjected: ejectedBy > 0, cause };
 }
 
 export function isBadSample({ failed, delayed, isEjected }: AttemptSample): boolean {
@@ -69,10 +69,10 @@ export class AttemptRecord {
   #cause = "";
   #ejection: { readonly sinceMs: number; atMs: number } | undefined;
 
-  add({ total, failed, delayed, isEjected, cause }: AttemptSample, nowMs: number): void {
+  add({ seconds, total, failed, delayed, isEjected, cause }: AttemptSample, nowMs: number): void {
     this.usedAtMs = nowMs;
-    this.#failed.add(failed, total, nowMs);
-    this.#delayed.add(delayed, total, nowMs);
+    this.#failed.add(failed, total, nowMs, seconds);
+    this.#delayed.add(delayed, total, nowMs, seconds);
     if (cause !== "") this.#cause = cause;
     if (isEjected) {
       this.#ejection ??= { sinceMs: nowMs, atMs: nowMs };

@@ -86,7 +86,7 @@ export class MachinePaths {
     if (watched === undefined) return;
     const endpoints = traffic.endpoints.filter(({ id }) => watched.instances.has(id));
     if (endpoints.length === 0) return;
-    for (const [id, sample] of attemptSamples(endpoints, traffic.requests, watched.countDelayed)) {
+    for (const [id, sample] of attemptSamples({ ...traffic, endpoints }, watched.countDelayed)) {
       const rows = watched.instances.get(id) ?? new Map<string, AttemptRecord>();
       const row =
         admitRow(rows, machine, isBadSample(sample), MACHINE_LIMITS, newAttemptRecord) ??

@@ -55,8 +55,9 @@ export class StreakCounter {
   #lastAtMs = Number.NEGATIVE_INFINITY;
   #halvedAtMs = Number.NEGATIVE_INFINITY;
 
-  add(bad: number, total: number, nowMs: number): void {
-    if (bad > 0) this.#addBad(bad, nowMs);
+  /** @param seconds the time that the counts cover. The bad requests are taken to be spread over it. */
+  add(bad: number, total: number, nowMs: number, seconds: number = 1): void {
+    if (bad > 0) this.#addBad(bad, Math.min(Math.ceil(bad), seconds), nowMs);
     else this.#goodRun += total;
     this.#total += Math.max(bad, total);
     if (bad < total) this.#badRun = 0;
@@ -81,14 +82,17 @@ export class StreakCounter {
     };
   }
 
-  #addBad(bad: number, nowMs: number): void {
+  #addBad(bad: number, badSeconds: number, nowMs: number): void {
     if (!this.isOpen(nowMs)) {
       [this.#bad, this.#total, this.#badSeconds, this.#badRun] = [0, 0, 0, 0];
       this.#firstAtMs = nowMs;
     }
     const seconds = Math.max(0, Math.floor(nowMs / 1_000) - Math.floor(this.#lastAtMs / 1_000));
     const isUnbroken = this.#bad > 0 && this.#goodRun === 0;
-    this.#badSeconds += Math.min(seconds, isUnbroken ? MAX_BRIDGED_SECONDS : 1);
+    this.#badSeconds += Math.min(
+      seconds,
+      Math.max(badSeconds, isUnbroken ? MAX_BRIDGED_SECONDS : 1),
+    );
     this.#weight = this.#weightAt(nowMs) + bad;
     this.#lastAtMs = Math.max(this.#lastAtMs, nowMs);
     this.#bad += bad;

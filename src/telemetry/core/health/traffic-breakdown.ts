@@ -80,17 +80,27 @@ class CallRecord {
   hasConnections = false;
   readonly #streaks = new Map<CallFault, { readonly counter: StreakCounter; example: string }>();
 
-  addRequests(bad: ReadonlyMap<CallFault, BadCalls> | undefined, total: number, nowMs: number) {
+  addRequests(
+    bad: ReadonlyMap<CallFault, BadCalls> | undefined,
+    total: number,
+    seconds: number,
+    nowMs: number,
+  ) {
     this.usedAtMs = nowMs;
     for (const [fault, { example }] of bad ?? []) this.#streakOf(fault).example = example;
     for (const [fault, { counter }] of this.#streaks)
-      if (fault !== "unanswered") counter.add(bad?.get(fault)?.count ?? 0, total, nowMs);
+      if (fault !== "unanswered") counter.add(bad?.get(fault)?.count ?? 0, total, nowMs, seconds);
   }
 
-  addConnections({ sentBytes, receivedBytes }: ConnectionCounts, nowMs: number): void {
+  addConnections(
+    { sentBytes, receivedBytes }: ConnectionCounts,
+    seconds: number,
+    nowMs: number,
+  ): void {
     this.hasConnections = true;
     if (receivedBytes > 0) this.#streaks.delete("unanswered");
-    else if (sentBytes > 0) this.#streakOf("unanswered").counter.add(1, 1, nowMs);
+    else if (sentBytes > 0)
+      this.#streakOf("unanswered").counter.add(seconds, seconds, nowMs, seconds);
   }
 
   read(nowMs: number): CallEvidence {
@@ -140,15 +150,15 @@ export class TrafficBreakdown {
     connections: ConnectionCounts | undefined,
     nowMs: number,
   ): readonly string[] {
-    const { requests, endpoints } = traffic;
+    const { requests, endpoints, seconds } = traffic;
     const bad = this.#badCallsIn(requests);
     let total = 0;
     for (const { count } of requests) total += count;
     const isNoted = bad !== undefined || connections !== undefined;
     const caller = this.#callerOf(traffic, isNoted);
-    this.#all.addRequests(bad, total, nowMs);
-    caller?.addRequests(bad, total, nowMs);
-    if (connections !== undefined) caller?.addConnections(connections, nowMs);
+    this.#all.addRequests(bad, total, seconds, nowMs);
+    caller?.addRequests(bad, total, seconds, nowMs);
+    if (connections !== undefined) caller?.addConnections(connections, seconds, nowMs);
     if (bad !== undefined || (connections?.sentBytes && !connections.receivedBytes))
       this.#badCallAtMs = nowMs;
     const hasBadAttempts =
@@ -231,9 +241,9 @@ export class TrafficBreakdown {
     return bad;
   }
 
-  #addAttempts({ endpoints, requests }: OutboundTraffic, nowMs: number): string[] {
+  #addAttempts(traffic: OutboundTraffic, nowMs: number): string[] {
     const suspects: string[] = [];
-    for (const [id, sample] of attemptSamples(endpoints, requests, this.#latency.countDelayed)) {
+    for (const [id, sample] of attemptSamples(traffic, this.#latency.countDelayed)) {
       if (id === ALL_INSTANCES) continue;
       const isBad = isBadSample(sample);
       const row = admitRow(this.#instances, id, isBad, INSTANCE_LIMITS, newAttemptRecord);
