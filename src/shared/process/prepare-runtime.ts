@@ -11,7 +11,7 @@ export async function prepareRuntime(command: string): Promise<string | undefine
   // A proxy would never get back the young generation that its start-up needs. `limitHeapGrowth` takes over afterwards.
   if (command === "agent" || command === "gateway")
     setHeapGrowth({ mayYoungGrow: false, oldPercent: 0 });
-  if (command === "server" || command === "dev") limitReplicaHeap();
+  if (command === "server") limitReplicaHeap();
   // The controller works in rare bursts, after which V8 would keep a young generation of up to 130 MB.
   if (command === "kubernetes") setHeapGrowth({ mayYoungGrow: false, oldPercent: 30 });
   // The probes take 2 MB, and the test suite has already run them on the tested version.
