@@ -130,6 +130,16 @@ describe("files written by earlier commits", () => {
     expect(store.content().revisions).toMatchObject(contents.RESOURCE_CHANGES);
   });
 
+  test("resources and endpoints with a journal, written by commit 58fa55f30, load completely", () => {
+    const folder = copyFixturesToFolder("58fa55f30/policies", "58fa55f30/last-known-good");
+    const store = openFileStore(join(folder, "policies"), clock);
+    expect(store.content().revisions).toMatchObject(contents.JOURNALED_RESOURCE_CHANGES);
+    expect(createEndpointFile(join(folder, "last-known-good"), clock, fail).load()).toMatchObject({
+      ...contents.JOURNALED_ENDPOINTS[1],
+      savedAtWallMs: contents.SAVED_AT_MS,
+    });
+  });
+
   test("a replica's on-disk cache of the cluster's policies, written by an earlier release, loads completely", () => {
     const path = join(copyFixturesToFolder("70f3af6/policies-last-good"), "policies-last-good");
     const revisions = lastGoodCopyAt(path, fail).load()?.revisions.map(toPolicyRevision) ?? [];
