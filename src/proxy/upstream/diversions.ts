@@ -79,12 +79,13 @@ export class Diversions {
 
   /** Explains why an endpoint that is not ejected does not get all of its requests. */
   objectionTo(load: EndpointLoad, nowMs: number): AvoidanceReason | undefined {
-    const { detour, primaries, candidates } = this.#service.choiceOf(this.#latest?.subset);
+    const choice = this.#service.choiceOf(this.#latest?.subset);
+    const { detour, candidates } = choice;
     if (detour === undefined || load.ejection) return undefined;
     const rejected = detour.failing.find(({ atBackup }) => atBackup.rejecting.has(load));
     if (rejected?.isWrite && detour.movesAll)
       return { by: "moved", why: `it rejects ${rejected.name}, so requests go to another backup` };
-    if (!primaries.includes(load)) return undefined;
+    if (!choice.primaries.includes(load)) return undefined;
     if (detour.movesAll) return { by: "moved", why: describe(detour) };
     if (detour.isProven) {
       const where = detour.isActive ? "; what the backup serves goes there" : "";

@@ -1,14 +1,17 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import {
+  anEndpoint,
   aSnapshot,
   ENDPOINT_A,
   ENDPOINT_B,
   TEST_EPOCH,
 } from "../../../../test/support/client/endpoint-updates.ts";
-import { startOrdersWatch } from "../../../../test/support/client/watching.ts";
+import { startOrdersWatch, upstreamOf } from "../../../../test/support/client/watching.ts";
 import { workPerTurn } from "../../../../test/support/harness/work-per-turn.ts";
 import { aCaller } from "../../../../test/support/identity/rights.ts";
+import type { ServiceEntry } from "../../../proxy/upstream/service-table.ts";
 import { mergeCounters, packCounters } from "../workers/merged-counters.ts";
+import { explainPage } from "./explain-page.ts";
 import { type AdminPagesInput, adminPages } from "./pages.ts";
 import { trafficPage } from "./traffic-page.ts";
 
@@ -59,4 +62,13 @@ test("the counters of workers are added to the primary's, and keep the primary's
       { id: "b", inFlight: 3 },
     ],
   });
+});
+
+test("explaining a service does not list its primaries again for each endpoint", () => {
+  const own = startOrdersWatch().table;
+  own.apply(aSnapshot(Array.from({ length: 20 }, (_, i) => anEndpoint(`i${i}`))), TEST_EPOCH);
+  const lists = vi.spyOn(upstreamOf(own).choiceOf(undefined), "primaries", "get");
+  const page = explainPage([...own.entries()][0] as ServiceEntry, undefined, watch.state, 0);
+  expect(page.endpoints).toHaveLength(20);
+  expect(lists.mock.calls.length).toBeLessThan(20);
 });

@@ -1,6 +1,6 @@
 import type { Diagnosis, DiagnosisQuestion, Finding } from "../../../api/finding.ts";
 import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
-import type { MeshFacts } from "../../../diagnosis/facts.ts";
+import type { MeshFacts, ServiceFacts } from "../../../diagnosis/facts.ts";
 import { causesFirst } from "../../../diagnosis/incidents/ordering.ts";
 import { factsOfNamespace } from "../../../diagnosis/namespace-facts.ts";
 import {
@@ -16,7 +16,8 @@ import type { ReplicaFacts } from "./mesh-facts.ts";
 /** How long the page's findings are cached, because computing them reads every instance. */
 const SHARED_MS = 5_000;
 
-/** The cost of reading one instance, relative to a typical item of `EventLoopPacer.each`. */
+/** The costs of collecting one instance's facts and of applying a rule to them, relative to a typical item of `EventLoopPacer`. */
+const INSTANCE_FACTS_COST = 0.25;
 const INSTANCE_COST = 0.1;
 
 /** Applies every rule to a replica's facts, and orders the findings by incident. */
@@ -25,14 +26,11 @@ export async function diagnoseMesh(
   question?: DiagnosisQuestion,
 ): Promise<Diagnosis> {
   const pace = new EventLoopPacer();
-  for (const service of all.services) {
-    // Evaluates the expensive getters in advance, yielding to the event loop, so that the rules run quickly.
-    await pace.each(
-      [service],
-      () => [service.instances, service.callers],
-      service.instanceCount * INSTANCE_COST,
-    );
-  }
+  // Evaluates the expensive getters in advance, yielding to the event loop, so that the rules run quickly.
+  const cost = ({ instanceCount }: ServiceFacts): number => 1 + instanceCount * INSTANCE_FACTS_COST;
+  await pace.each(all.services, ({ instances }) => instances, cost);
+  await pace.each(all.services, ({ callers }) => callers, cost);
+  await pace.each([all], ({ callerSupport }) => callerSupport, all.services.length);
   const facts = question === undefined ? all : asAsked(all, question);
   const { services = [], agents = [] } = facts;
   // Many rules examine every instance, so with many instances the check yields to the event loop between rules.
@@ -41,7 +39,7 @@ export async function diagnoseMesh(
   await pace.each(
     FINDING_RULES,
     (rule) => results.set(rule, applyRule(rule, facts)),
-    instanceCount * INSTANCE_COST,
+    (services.length + instanceCount) * INSTANCE_COST,
   );
   const { findings, ...rules } = evaluateDiagnosisRules<MeshFacts>(FINDING_RULES, facts, (rule) =>
     results.get(rule),

@@ -2,6 +2,7 @@ import { afterAll, expect, test, vi } from "vitest";
 import {
   aControlPlane,
   aRegisterInput,
+  idleAlarmsOf,
   NO_ALARMS,
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
@@ -90,4 +91,15 @@ test("the traffic of many instances is read in slices, and listed in order", asy
   expect(instances.flatMap(({ id, traffic }) => (traffic?.requestsPerSecond ? id : []))).toEqual(
     names,
   );
+});
+
+test("a diagnosis collects the facts of many small services in slices", async () => {
+  const reads = vi.spyOn(plane.traffic.store.callers, "callersOf");
+  const { result, most } = await workPerTurn(
+    () => reads.mock.calls.length,
+    () => idleAlarmsOf(plane).diagnose(),
+  );
+  expect(result.serviceCount).toBe(MANY + 1);
+  expect(reads.mock.calls.length).toBeGreaterThan(MANY);
+  expect(most).toBeLessThan(MANY / 2);
 });
