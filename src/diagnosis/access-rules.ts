@@ -8,9 +8,10 @@ export const ACCESS_RULES: readonly DiagnosisRule[] = [
     severity: "warning",
     title: "An application's port can be reached without going through its agent",
     why: "Callers that connect directly to the application bypass mutual TLS and access rules, and can claim any identity.",
-    find: ({ callers, services }) =>
-      callers?.flatMap(({ namespace, service, openPorts, bypassCount = 0 }) => {
-        const listed = services?.find((one) => one.namespace === namespace && one.name === service);
+    find: ({ callers, services }) => {
+      const byKey = new Map(services?.map((one) => [`${one.namespace}/${one.name}`, one]));
+      return callers?.flatMap(({ namespace, service, openPorts, bypassCount = 0 }) => {
+        const listed = byKey.get(`${namespace}/${service}`);
         const { ofPods, ofMachines } = openPortsByKind(openPorts, listed?.instances);
         // Pods must listen on their own IP for the kubelet, so an open pod port is reported only if callers are refused.
         const open = [...ofMachines, ...(bypassCount > 0 ? ofPods : [])];
@@ -22,7 +23,8 @@ export const ACCESS_RULES: readonly DiagnosisRule[] = [
               ? "weir agent --direct-access blocked ...    # or make the application listen on 127.0.0.1 only; behind another firewall, write firewalled"
               : "weir.mesh/direct-access: blocked    # add this annotation to the pods, or make the application listen on 127.0.0.1 only; behind a NetworkPolicy, write firewalled",
         }));
-      }),
+      });
+    },
   },
   {
     id: "access-not-enforced",

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { agentMetricsOf } from "../../../../test/support/client/agent-metrics.ts";
 import {
+  anEndpoint,
   aSnapshot,
   ENDPOINT_A,
   ENDPOINT_B,
@@ -50,7 +51,8 @@ test("an endpoint that leaves and returns during a scrape repeats no series", ()
   for (const piece of formatMetrics(agentMetricsOf(agent))) {
     page += piece;
     if (!piece.includes('endpoint="a"') || version > 9) continue;
-    for (const endpoints of [[ENDPOINT_B], [ENDPOINT_B, ENDPOINT_A]])
+    const restarted = anEndpoint("a", { process: `run-${version}` });
+    for (const endpoints of [[ENDPOINT_B], [ENDPOINT_B, restarted]])
       agent.table.apply({ ...aSnapshot(endpoints), version: ++version }, TEST_EPOCH);
   }
   const series = page.match(/^\w.*(?= )/gm) ?? [];

@@ -10,8 +10,11 @@ import { workPerTurn } from "../../../../test/support/harness/work-per-turn.ts";
 import { aCaller } from "../../../../test/support/identity/rights.ts";
 import { aTrafficReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { adminHandlers } from "../../../api/grpc/admin-server.ts";
+import { ACCESS_RULES } from "../../../diagnosis/access-rules.ts";
+import { applyRule } from "../../../diagnosis/rule.ts";
 import { GetTrafficResponse, ListTrafficResponse } from "../../../gen/weir/v1/admin.ts";
 import { adminPages } from "./admin-pages.ts";
+import { collectMeshFacts } from "./mesh-facts.ts";
 
 /** The number of services, and of the instances of `orders`. */
 const MANY = 1_000;
@@ -102,4 +105,17 @@ test("a diagnosis collects the facts of many small services in slices", async ()
   expect(result.serviceCount).toBe(MANY + 1);
   expect(reads.mock.calls.length).toBeGreaterThan(MANY);
   expect(most).toBeLessThan(MANY / 2);
+});
+
+test("no access rule searches all services for each service", () => {
+  const facts = collectMeshFacts(plane, undefined);
+  let readCount = 0;
+  const get = (service: object, field: string): unknown => {
+    readCount++;
+    return Reflect.get(service, field);
+  };
+  const services = facts.services.map((one) => new Proxy<typeof one>(one, { get }));
+  for (const rule of ACCESS_RULES) applyRule(rule, { ...facts, services });
+  expect(readCount).toBeGreaterThan(MANY);
+  expect(readCount).toBeLessThan(50 * MANY);
 });
