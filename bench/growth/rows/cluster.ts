@@ -63,14 +63,6 @@ const ROWS: readonly Row<Mesh>[] = [
     verify: (mesh) => mesh.untilKnownTo("agent"),
   },
   {
-    // A drain waits for seconds, so single drains would cost less than the idle time between them.
-    name: "twenty_drains",
-    ...CHANGE,
-    rhythm: RHYTHMS.command,
-    run: async (mesh) =>
-      void (await allEnded(mesh.catalog.sample.map((one) => drainAndUndo(mesh, one)))),
-  },
-  {
     name: "route_change",
     ...CHANGE,
     run: async (mesh) => void (await changeRoute(mesh, mesh.nextEdition())),
@@ -80,6 +72,14 @@ const ROWS: readonly Row<Mesh>[] = [
       const ask = (): Promise<string> => call(mesh.at("agent").address, name, rulePath(1));
       await waitUntil(async () => expectText(await ask(), ruleName(edition, 1)));
     },
+  },
+  {
+    // A drain mostly waits for confirmations, so a single one would cost little more than the idle time.
+    name: "twenty_drains",
+    ...CHANGE,
+    rhythm: { ...RHYTHMS.list, warmUpMs: 1_000, minRounds: 9 },
+    run: async (mesh) =>
+      void (await allEnded(mesh.catalog.sample.map((one) => drainAndUndo(mesh, one)))),
   },
 ];
 
