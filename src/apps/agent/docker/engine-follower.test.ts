@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { quietLog } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { FakeEngine, type RecordedStep } from "../../../../test/support/docker/fake-engine.ts";
@@ -19,14 +19,16 @@ async function aFollower(wallMs: () => number = Date.now) {
   const seen = new Map<string, (Container & { stop: ContainerStop | undefined }) | undefined>();
   const proc = new FakeProc();
   const exits: unknown[] = [];
+  const engine = new DockerEngine(fake.socketPath);
   const follower = new EngineFollower({
     processes: new HostProcesses(proc.root),
-    engine: new DockerEngine(fake.socketPath),
+    engine,
     clock,
     log: quietLog,
     onChange: (id, container, signals) =>
       seen.set(id, container && { ...container, stop: findStop(container, signals, wallMs()) }),
-    onExit: (_, { code, outOfMemoryAtMs }) => exits.push([code, outOfMemoryAtMs !== undefined]),
+    onExit: (id, { code, outOfMemoryAtMs }) =>
+      seen.get(id) && exits.push([code, outOfMemoryAtMs !== undefined]),
   });
   onTestFinished(() => {
     follower.stop();
@@ -36,7 +38,7 @@ async function aFollower(wallMs: () => number = Date.now) {
   web.playSilently("create", "start", "healthy");
   const sees = (expected: object): Promise<void> =>
     waitUntil(() => expect(seen.get(web.id)).toMatchObject(expected));
-  return { fake, proc, seen, clock, follower, web, sees, exits };
+  return { fake, proc, seen, clock, follower, web, sees, exits, engine };
 }
 
 test.each<[RecordedStep, number, Partial<Container>]>([
@@ -98,6 +100,25 @@ test("a lack of memory after a restart is not blamed on the earlier exit", async
     [3, false],
     [137, true],
   ]);
+});
+
+test("a container that is removed at once still reports its exit code", async () => {
+  const { follower, web, exits, engine } = await aFollower();
+  const gone = Promise.withResolvers<void>();
+  const events = engine.events.bind(engine);
+  vi.spyOn(engine, "events").mockImplementation(async function* (...args) {
+    for await (const event of events(...args)) {
+      if (event.Action === "die") {
+        yield { ...event, Action: "disconnect" };
+        await gone.promise;
+      }
+      yield event;
+    }
+  });
+  await follower.start();
+  vi.spyOn(engine, "inspect").mockImplementation(async () => void setImmediate(gone.resolve));
+  web.emit("die", { exitCode: "3" });
+  await waitUntil(() => expect(exits).toEqual([[3, false]]));
 });
 
 test("a stop that began minutes before the agent started is completed within a long grace period", async () => {

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { errorMessage } from "../../../shared/core/mesh-error.ts";
 import type { Log } from "../../../shared/log/log.ts";
 import type { Clock } from "../../../shared/timing/clock.ts";
@@ -267,6 +268,8 @@ export class EngineFollower {
         followed.isStale = false;
         const beganAtMs = clock.wallMs();
         const container = await engine.inspect(id);
+        // With `--rm`, the event with the exit code can arrive in the same turn as the news that the container is gone.
+        if (container === undefined) await nextTurn();
         followed.failure = undefined;
         if (followed.isStale) continue;
         followed.inspectedAtMs = beganAtMs;
