@@ -103,6 +103,16 @@ test("the requests of a routine reconnect are judged, and are counted once", () 
   expect([total(), seen.observed, seen.heard]).toEqual([200, 200, sides * 200]);
 });
 
+test("a request counts once even if only one of its two reports is outdated", () => {
+  const { clock, plane, total } = aMesh();
+  const lateBy = (beganAgoMs: number) => ({ beganAgoMs, endedAgoMs: beganAgoMs - 1_000 });
+  const endpoints = [{ succeeded: 20 }];
+  plane.traffic.reported(aTrafficReport({ endpoints, late: lateBy(10_500) }));
+  plane.traffic.reported(aTrafficReport({ endpoints, late: lateBy(9_500), isServed: true }));
+  clock.advance(10_000);
+  expect(total()).toBe(20);
+});
+
 test.for([4, 12])(
   "a replica that stalls for %i s in every round sees the requests of each round",
   (stallSeconds) => {

@@ -60,7 +60,6 @@ export class MeshTraffic {
   readonly #peers: TrafficPeers | undefined;
   readonly #own: BudgetedTally;
   readonly #unreported = new UnreportedTrafficFinder();
-  readonly #outdatedUnreported = new UnreportedTrafficFinder();
   readonly #listeners: TrafficListener[] = [];
   readonly #peerDelays = new BoundedTable<ReportDelays>(MAX_PEERS, "evict");
   /** Added to the monotonic time for peers, which would take a clock that restarts with the process for a delay. */
@@ -179,9 +178,8 @@ export class MeshTraffic {
     this.#ranAtMs = nowMs;
     const sums = this.#own.take(nowMs).map((sum) => (sum.late ? sum : delayedBy(sum, delayMs)));
     this.#record(sums, true);
-    const unreported = this.#unreported.take(nowMs).map((rest) => delayedBy(rest, delayMs));
-    for (const rest of [...unreported, ...this.#outdatedUnreported.take(nowMs)])
-      this.store.record(rest, rest.isOwn ? "without-attempts" : "none", nowMs);
+    for (const rest of this.#unreported.take(nowMs))
+      this.store.record(delayedBy(rest, delayMs), rest.isOwn ? "without-attempts" : "none", nowMs);
     this.store.secondPassed(nowMs);
     if (this.#peers === undefined || sums.length === 0) return;
     const { bus, subjects, codec } = this.#peers;
@@ -208,7 +206,7 @@ export class MeshTraffic {
       }
       this.store.record(sum, isOwn ? "all" : "none", nowMs);
       if (!sum.isServed) this.#noteMissed(sum);
-      (isOutdated(sum) ? this.#outdatedUnreported : this.#unreported).add(sum, nowMs, isOwn);
+      this.#unreported.add(sum, nowMs, isOwn);
       if (isOutdated(sum)) continue;
       for (const listener of this.#listeners) listener.reported(sum);
     }
