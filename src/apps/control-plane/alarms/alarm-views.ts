@@ -22,10 +22,14 @@ function alarmMetrics({ alarms, problems, channels }: AlarmsReadModel): MetricFa
   text.gauge(
     "weir_alarms",
     "Active alarms by rule. Every replica counts the alarms of the whole mesh.",
-    ALARM_RULES.map(({ id: rule, severity }) => ({
-      labels: { rule, severity },
-      value: alarms.filter((alarm) => alarm.rule === rule).length,
-    })),
+    ALARM_RULES.flatMap(({ id: rule, severity: usual }) => {
+      // The alarm of a cause is raised to the severity of its effects.
+      const severities = alarms.flatMap((alarm) => (alarm.rule === rule ? alarm.severity : []));
+      return Array.from(new Set([usual, ...severities]), (severity) => ({
+        labels: { rule, severity },
+        value: severities.filter((one) => one === severity).length,
+      }));
+    }),
   );
   text.gauge(
     "weir_service_alarm_ratio",

@@ -204,6 +204,7 @@ test("a dependency within its thresholds is the cause if a caller multiplies its
   const cause = { subject: "rates", severity: "error" };
   expect((await mesh.findings())[0]).toMatchObject({ ...cause, id: "dependency-failing" });
   expect(mesh.sent).toMatchObject([cause]);
+  expect(mesh.metrics()).toContain('weir_alarms{rule="dependency-failing",severity="error"} 1\n');
   expect(mesh.metrics()).toContain(
     'weir_service_alarm_ratio{rule="dependency-failing",service="default/rates"',
   );
