@@ -10,6 +10,7 @@ import {
 } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
 import { setImmediate } from "node:timers/promises";
+import { crc32 } from "node:zlib";
 import { replaceFile } from "./atomic-file.ts";
 import { type FileFormat, readFileFormatVersion } from "./formats.ts";
 import { decodeJournalLines } from "./journal-lines.ts";
@@ -20,9 +21,9 @@ import { errorCode, storageFailedError } from "./storage-error.ts";
  *
  *     weir-snapshot 1 <SHA-256 of the body, 64 hex digits> <bytes of the body, 16 digits>\n
  *
- * If a journal follows the body (`JournaledFile`), the line ends with two more fields, the journal's mark:
+ * If a journal follows the body (`JournaledFile`), the line ends with three more fields, the journal's mark:
  *
- *     <random id of this snapshot, 16 hex digits> <confirmed bytes of the journal, 16 digits>
+ *     <random id of this snapshot, 16 hex digits> <confirmed bytes of the journal, 16 digits> <CRC-32 of both, 8 hex digits>
  */
 export type ChecksummedContent =
   | {
@@ -106,7 +107,8 @@ function headLine(
 }
 
 export function journalMarkOf(id: string, confirmedBytes: number): string {
-  return `${id} ${fixedWidth(confirmedBytes)}`;
+  const fields = `${id} ${fixedWidth(confirmedBytes)}`;
+  return `${fields} ${crc32(fields).toString(16).padStart(8, "0")}`;
 }
 
 function fixedWidth(bytes: number): string {
@@ -125,10 +127,14 @@ export function readChecksummed(path: string, format: FileFormat): ChecksummedCo
   const lineEnd = bytes.indexOf(0x0a);
   const version = readFileFormatVersion(path, format, bytes);
   if (version === undefined) return corrupt(`it is not a ${format.magic} file`);
-  const [, , sha256, length, id, confirmed = "0"] = bytes.toString("latin1", 0, lineEnd).split(" ");
+  const [, , sha256, length, ...markFields] = bytes.toString("latin1", 0, lineEnd).split(" ");
+  const [id, confirmed = "0"] = markFields;
+  const mark = markFields.join(" ");
   const bodyBytes = Number(length);
   const size = bodyBytes + Number(confirmed);
-  if (Number.isNaN(size)) return corrupt("its first line is damaged");
+  // A damaged length would silently drop confirmed entries.
+  const isMarkDamaged = id !== undefined && mark !== journalMarkOf(id, Number(confirmed));
+  if (Number.isNaN(size) || isMarkDamaged) return corrupt("its first line is damaged");
   // Bytes after the confirmed part of a journal belong to a write that was interrupted, or is still in progress.
   const content = bytes.subarray(lineEnd + 1, id === undefined ? undefined : lineEnd + 1 + size);
   if (content.length !== size) return corrupt(`it has ${content.length} bytes instead of ${size}`);
@@ -138,7 +144,7 @@ export function readChecksummed(path: string, format: FileFormat): ChecksummedCo
   if (id === undefined) return { kind: "ok", version, body };
   const { entries, damagedCount, isTorn } = decodeJournalLines(content.toString("utf8", bodyBytes));
   if (damagedCount > 0 || isTorn) return corrupt("an entry of its journal is damaged");
-  return { kind: "ok", version, body, journal: { mark: `${id} ${confirmed}`, entries } };
+  return { kind: "ok", version, body, journal: { mark, entries } };
 }
 
 /** `readFileSync` stops at the size that it saw first, but the first line may confirm entries that were appended since. */

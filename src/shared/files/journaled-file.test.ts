@@ -1,6 +1,7 @@
 import { copyFileSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { readChecksummed } from "./checksummed.ts";
 import { type FileSnapshot, JournaledFile } from "./journaled-file.ts";
@@ -58,6 +59,31 @@ test("a file that has lost or changed any confirmed byte of its journal is corru
       expect(readChecksummed(path, FORMAT).kind).toBe("corrupt");
     }
   }
+});
+
+test("no flipped bit in the journal's mark goes unnoticed", async () => {
+  const { path } = await written();
+  const bytes = readFileSync(path);
+  const lineEnd = bytes.indexOf("\n");
+  for (let at = bytes.indexOf("20000 ") + 5; at <= lineEnd; at++)
+    for (const bit of [1, 2, 4, 8, 16]) {
+      writeFileSync(path, bytes.with(at, (bytes[at] ?? 0) ^ bit));
+      expect(readChecksummed(path, FORMAT).kind).toBe("corrupt");
+    }
+});
+
+test("entries whose confirmation could not be synced do not take effect", async () => {
+  const { path, file } = await written();
+  await using sample = await open(path);
+  const firstLine = (): string | undefined => readFileSync(path, "latin1").split("\n")[0];
+  const before = firstLine();
+  const sync = vi.spyOn(Object.getPrototypeOf(sample) as FileHandle, "datasync");
+  onTestFinished(() => sync.mockRestore());
+  sync.mockImplementation(async () => {
+    if (firstLine() !== before) throw Object.assign(new Error("I/O error"), { code: "EIO" });
+  });
+  expect(await file.append(["refused"])).toBe(false);
+  expect(readChecksummed(path, FORMAT)).toMatchObject({ journal: { entries: { length: 2 } } });
 });
 
 test.each<[string, (path: string) => unknown]>([

@@ -33,6 +33,12 @@ interface Appendable {
   journalBytes: number;
 }
 
+interface OwnFile extends AsyncDisposable {
+  readonly handle: FileHandle;
+  /** The position of the journal's mark in the first line. */
+  readonly markAt: number;
+}
+
 /**
  * A checksummed snapshot that is followed by the journal of later changes. One file holds both, so that operators can
  * copy, move or import it as a unit.
@@ -85,12 +91,13 @@ export class JournaledFile {
         await own.handle.truncate(sizeOf(file));
         return false;
       }
+      const former = markOf(file);
       file.journalBytes += bytes;
-      const mark = markOf(file);
-      const { bytesWritten } = await own.handle.write(mark, own.markAt);
-      if (bytesWritten !== mark.length) return false;
-      this.#mark = mark;
-      await own.handle.datasync();
+      await this.#writeMark(own, markOf(file)).catch(async (error: unknown) => {
+        // If the replacement fails too, the change is refused, and must not take effect at the next start.
+        await this.#writeMark(own, former);
+        throw error;
+      });
     } catch {
       // If the cause lasts, `replace` reports it.
       return false;
@@ -124,6 +131,13 @@ export class JournaledFile {
     }
   }
 
+  async #writeMark({ handle, markAt }: OwnFile, mark: string): Promise<void> {
+    const { bytesWritten } = await handle.write(mark, markAt);
+    if (bytesWritten !== mark.length) throw new Error("the first line was written only in part");
+    this.#mark = mark;
+    await handle.datasync();
+  }
+
   /** @returns the bytes written; `undefined` if the journal has become long. */
   async #writeEntries(file: Appendable, entries: Iterable<unknown>): Promise<number | undefined> {
     const openEnd = async (): Promise<FileHandle> =>
@@ -141,11 +155,7 @@ export class JournaledFile {
   }
 
   /** Opens the file, unless its first line or its size show that it has changed since this process used it. */
-  async #openOwn(
-    mark: string,
-    flags = 0,
-    size?: number,
-  ): Promise<AsyncDisposable & { readonly handle: FileHandle; readonly markAt: number }> {
+  async #openOwn(mark: string, flags = 0, size?: number): Promise<OwnFile> {
     const handle = await open(this.#path, constants.O_RDWR | flags);
     try {
       const { buffer } = await handle.read(Buffer.alloc(SECTOR_BYTES), 0, SECTOR_BYTES, 0);
