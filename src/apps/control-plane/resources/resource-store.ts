@@ -78,21 +78,14 @@ export interface SavedResources {
   readonly revisions: readonly Revision[];
 }
 
-/** The changes of a store since its content was last saved. */
-export interface ResourceChanges {
-  /** The resources whose history was removed, before `added` was recorded. */
-  readonly forgotten: readonly ResourceKey[];
-  readonly added: readonly Revision[];
-}
-
 /** Keeps a store's content on disk. Calls must not overlap. */
 export interface ResourceWriter {
   /**
-   * @param content the whole content, including `changes`
-   * @param changes the changes since the previous call, even a failed one. Default: anything may have changed.
+   * @param content the whole content, including `added`
+   * @param added the only changes since the previous call, even a failed one. Default: anything may have changed.
    * @throws MeshError STORAGE_FAILED
    */
-  save(content: () => SavedResources, changes?: ResourceChanges): Promise<void>;
+  save(content: () => SavedResources, added?: readonly Revision[]): Promise<void>;
   /** Leaves the content in a form that earlier releases can read. Never rejects. */
   close?(content: () => SavedResources): Promise<void>;
 }

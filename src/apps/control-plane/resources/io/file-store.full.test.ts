@@ -144,6 +144,8 @@ test("after a kill, the history is complete, and a start and a clean stop leave 
   const heads = () =>
     readdirSync(folder).map((name) => readFileSync(join(folder, name), "latin1").slice(0, 15));
   expect(heads()).toEqual(["weir-policies 9", "weir-policies 9"]);
+  for (const name of readdirSync(folder))
+    expect(readFileSync(join(folder, name), "utf8"), "purged history").not.toContain('"s1"');
   const restarted = openFileStore(path, clock);
   expect(restarted.history.of("Access/default/s1" as ResourceKey)).toEqual([]);
   expect(restarted.content()).toEqual(killed.content());

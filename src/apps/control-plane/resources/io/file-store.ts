@@ -69,13 +69,13 @@ function withSpare(
       isSpareStale = true;
     });
   return {
-    async save(content, changes) {
+    async save(content, added) {
       await repaired;
-      const forgotten = changes?.forgotten.filter(isSecurityResource) ?? [];
-      const added = changes?.added.filter(({ key }) => isSecurityResource(key)) ?? [];
-      const spareChanges = isSpareStale ? undefined : changes && { forgotten, added };
-      const mainChanges = isMainStale ? undefined : changes;
-      isSpareStale = spareChanges === undefined || forgotten.length + added.length > 0;
+      const spareChanges = isSpareStale
+        ? undefined
+        : added?.filter(({ key }) => isSecurityResource(key));
+      const mainChanges = isMainStale ? undefined : added;
+      isSpareStale = spareChanges?.length !== 0;
       isMainStale = true;
       if (isSpareStale) await spare.save(guardsOf(content), spareChanges);
       await main.save(content, mainChanges);
@@ -115,7 +115,7 @@ export function lastGoodCopyAt(path: string, problem: (reason: string) => void):
       problem(`${path} cannot be used: ${saved}; ${CORRUPT_FILE_PHRASE} ${aside}`);
       return undefined;
     },
-    save: (content, changes) => file.save(content, changes),
+    save: (content, added) => file.save(content, added),
     close: (content) => file.close(content),
   };
 }

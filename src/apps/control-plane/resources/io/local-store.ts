@@ -111,13 +111,13 @@ export class LocalStore implements ResourceStore {
     const revisions = [...batch.values()].map(({ change: { expected: _, ...change } }, i) =>
       assignRevision({ ...change, changedAtMs }, history.lastRevision + 1 + i, this.identity),
     );
-    const forgotten = this.#clearOldDeletions(changedAtMs);
+    const hasCleared = this.#clearOldDeletions(changedAtMs);
     const content = (): SavedResources => ({
       identity: this.identity,
       revisions: [...history.revisions(), ...revisions],
     });
     try {
-      await this.#writer.save(content, { forgotten, added: revisions });
+      await this.#writer.save(content, hasCleared ? undefined : revisions);
     } catch (error) {
       for (const { reject } of batch.values()) reject(error);
       return;
@@ -129,12 +129,13 @@ export class LocalStore implements ResourceStore {
     }
   }
 
-  #clearOldDeletions(wallMs: number): ResourceKey[] {
-    if (Math.abs(wallMs - this.#clearedAtMs) < CLEAR_INTERVAL_MS) return [];
+  /** @returns whether any history was removed */
+  #clearOldDeletions(wallMs: number): boolean {
+    if (Math.abs(wallMs - this.#clearedAtMs) < CLEAR_INTERVAL_MS) return false;
     const keys = findClearableDeletions(this.history.latest(), wallMs).map(({ key }) => key);
     if (keys.length < MAX_CLEARED_AT_ONCE) this.#clearedAtMs = wallMs;
     for (const key of keys) this.history.forget(key);
-    return keys;
+    return keys.length > 0;
   }
 }
 

@@ -53,8 +53,7 @@ test("the last good copy gets each new revision once, and everything after the s
     bucket: "policies",
     lastGood: {
       load: () => undefined,
-      save: async (_, changes) =>
-        void saves.push(changes?.added.map((one) => one.revision) ?? "all"),
+      save: async (_, changes) => void saves.push(changes?.map((one) => one.revision) ?? "all"),
       close: async () => void saves.push("closed"),
     },
     clock: new FakeClock(),

@@ -269,6 +269,6 @@ export class NatsFollower {
   #writeLastGood(): Promise<void> {
     const added = this.#unsaved;
     this.#unsaved = [];
-    return this.#options.lastGood.save(() => this.content(), added && { forgotten: [], added });
+    return this.#options.lastGood.save(() => this.content(), added);
   }
 }

@@ -10,7 +10,7 @@ import { POLICY_FILE } from "../../../../shared/files/formats.ts";
 import { type FileSnapshot, JournaledFile } from "../../../../shared/files/journaled-file.ts";
 import { isOutOfSpaceError } from "../../../../shared/files/storage-error.ts";
 import type { Revision } from "../core/revision.ts";
-import type { ResourceChanges, ResourceWriter, SavedResources } from "../resource-store.ts";
+import type { ResourceWriter, SavedResources } from "../resource-store.ts";
 import { fileFromJson, journalEntriesOf, serializeInChunks } from "./stored-json.ts";
 
 /** A file of resources and their latest revisions. Changes are appended to its journal. */
@@ -32,8 +32,10 @@ export class ResourceFile implements ResourceWriter {
     }
   }
 
-  async save(content: () => SavedResources, changes?: ResourceChanges): Promise<void> {
-    if (changes !== undefined && (await this.#file.append(journalEntriesOf(changes)))) return;
+  async save(content: () => SavedResources, added?: readonly Revision[]): Promise<void> {
+    // Purged revisions must leave the disk, but a journal would keep them readable.
+    const mayAppend = added?.every(({ clearedInTerm }) => clearedInTerm === undefined);
+    if (added && mayAppend && (await this.#file.append(journalEntriesOf(added)))) return;
     await shedHistoryIfFull(content(), (kept) => this.#file.replace(snapshotOf(kept)));
   }
 

@@ -2,16 +2,11 @@ import { z } from "zod";
 import { MAX_BALANCING_CHARACTERS } from "../../../../balancing/core/balancing.ts";
 import { LaterFormatError } from "../../../../shared/core/later-format.ts";
 import { isName } from "../../../../shared/core/names.ts";
-import {
-  isKindName,
-  keyOfName,
-  type ResourceKey,
-  splitResourceKey,
-} from "../../../../shared/core/resource.ts";
+import { isKindName, keyOfName, splitResourceKey } from "../../../../shared/core/resource.ts";
 import { withoutChangeCount } from "../core/guards.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import { assignRevision, type NewRevision, POLICY_KIND, type Revision } from "../core/revision.ts";
-import type { ResourceChanges, SavedResources, ValueSigner } from "../resource-store.ts";
+import type { SavedResources, ValueSigner } from "../resource-store.ts";
 
 /** A revision in a store. Fields that only a later version knows are dropped. */
 const stored = z
@@ -43,10 +38,7 @@ const revisionList = z.array(stored.safeExtend({ revision: z.number().int().posi
 
 const file = z.object({ createdMs: z.number().int().nonnegative(), revisions: revisionList });
 
-const journalEntry = z.object({
-  forgotten: z.array(z.string()).default([]),
-  revisions: revisionList.default([]),
-});
+const journalEntry = z.object({ revisions: revisionList });
 
 /** A chunk takes a few milliseconds to serialize. The event loop runs while each chunk is written. */
 const CHUNK_CHARACTERS = 256 * 1024;
@@ -70,11 +62,9 @@ function numberedJson(one: Revision): string {
 }
 
 /** Encodes changes for the journal of a resource file, about one chunk per entry. */
-export function* journalEntriesOf({
-  forgotten,
-  added,
-}: ResourceChanges): Generator<z.input<typeof journalEntry>> {
-  if (forgotten.length > 0) yield { forgotten: [...forgotten] };
+export function* journalEntriesOf(
+  added: readonly Revision[],
+): Generator<z.input<typeof journalEntry>> {
   let revisions: z.input<typeof revisionList> = [];
   let characters = 0;
   for (const one of added) {
@@ -94,11 +84,8 @@ export function fileFromJson(text: string, journal: readonly unknown[]): SavedRe
     list.map((one) => assignRevision(fromStored(one), one.revision, identity));
   if (journal.length === 0) return { identity, revisions: numbered(revisions) };
   const history = new ResourceHistory(numbered(revisions));
-  for (const entry of journal) {
-    const changes = journalEntry.parse(entry);
-    for (const key of changes.forgotten) history.forget(key as ResourceKey);
-    for (const revision of numbered(changes.revisions)) history.record(revision);
-  }
+  for (const entry of journal)
+    for (const revision of numbered(journalEntry.parse(entry).revisions)) history.record(revision);
   return { identity, revisions: history.revisions() };
 }
 
