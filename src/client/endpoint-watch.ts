@@ -145,8 +145,9 @@ export class EndpointWatch {
       open: (destination, events) => this.#open(destination, events),
       lost: () => this.#lost(),
       onNews: (news) => {
-        if (!news.isConnected) options.listing?.failed();
+        // A refusal must be known before saved services make the program ready.
         options.onConnection?.(news);
+        if (!news.isConnected) options.listing?.failed();
       },
     });
   }

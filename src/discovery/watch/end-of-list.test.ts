@@ -45,3 +45,16 @@ test("a replica that awaits its peers answers that name only after their service
   plane.discovery.stopAwaitingPeers();
   expect(answered()).toEqual(["of-a-peer", "marker"]);
 });
+
+test("the services of peers also precede a name that flow control has held back", () => {
+  const { plane, register, agent, answered } = startReplica(30_000);
+  plane.discovery.awaitsPeers = true;
+  for (const service of ["one", "two"]) register(service);
+  agent.canTake = false;
+  agent.session.subscribeAll();
+  agent.watch("marker");
+  register("of-a-peer");
+  plane.discovery.stopAwaitingPeers();
+  for (let round = 0; round < 4; round++) agent.session.writable();
+  expect(answered()).toEqual(["one", "two", "of-a-peer", "marker"]);
+});

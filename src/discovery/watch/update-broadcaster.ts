@@ -96,7 +96,7 @@ export class UpdateBroadcaster {
   restored(): void {
     for (const watcher of this.#all) {
       for (const subscription of watcher.subscriptions.values())
-        if (subscription.lastSent === "nothing") watcher.markDirty(subscription);
+        if (subscription.lastSent === "nothing") requeue(watcher, subscription);
       this.pump(watcher);
     }
   }
@@ -247,7 +247,7 @@ export class UpdateBroadcaster {
 
   #settleFor(watcher: Watcher): void {
     for (const subscription of watcher.subscriptions.values()) {
-      if (subscription.lastSent !== "settled") watcher.markDirty(subscription);
+      if (subscription.lastSent !== "settled") requeue(watcher, subscription);
     }
     this.pump(watcher);
   }
@@ -421,4 +421,10 @@ function sendChunk({ subscription, nowMs }: Step): true {
     nowMs,
   );
   return true;
+}
+
+/** Moves an unanswered unknown name behind the services that arrived while it waited, because it may mark the end of the list. */
+function requeue(watcher: Watcher, subscription: StreamSubscription): void {
+  if (subscription.lastSent === "nothing" && !subscription.view.exists) watcher.clean(subscription);
+  watcher.markDirty(subscription);
 }
