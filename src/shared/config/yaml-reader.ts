@@ -113,12 +113,12 @@ class YamlSource {
   *read(): Generator<YamlDocument> {
     const parser = this.#parser;
     const tally = new LexemeTally();
-    // The composer applies a directive only to the first part of a list.
+    // The composer applies a directive only to the first part of a list. `%YAML 1.2` changes nothing.
     let maySplit = this.#splitsLists;
     let splitAt = PART_LENGTH;
     for (const lexeme of new Lexer().lex(this.#text)) {
       for (const token of parser.next(lexeme)) {
-        maySplit &&= token.type !== "directive";
+        maySplit &&= token.type !== "directive" || /^%YAML\s+1\.2\s*$/.test(token.source);
         yield* this.#compose(token);
       }
       const list = maySplit ? topLevelListOf(parser) : undefined;
