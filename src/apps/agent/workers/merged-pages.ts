@@ -49,8 +49,9 @@ export class MergedAdminPages<Settings> {
   }
 
   async counters(own: () => Promise<TrafficCounters>): Promise<TrafficCounters> {
-    const theirs = [...((await this.#pool()?.ask("traffic"))?.values() ?? [])];
-    return mergeCounters(await own(), theirs);
+    // The sum has the primary's time, so all processes must read their counters together.
+    const [theirs, counters] = await Promise.all([this.#pool()?.ask("traffic"), own()]);
+    return mergeCounters(counters, [...(theirs?.values() ?? [])]);
   }
 
   /** @param message `undefined` when the worker has exited */
