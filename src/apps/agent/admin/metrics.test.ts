@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { agentMetricsOf } from "../../../../test/support/client/agent-metrics.ts";
 import {
-  anEndpoint,
   aSnapshot,
   ENDPOINT_A,
   ENDPOINT_B,
@@ -47,15 +46,15 @@ test("the counters of a service stay when the only worker that called it exits",
 
 test("an endpoint that leaves and returns during a scrape repeats no series", () => {
   const agent = anAgent(false);
-  let [page, version] = ["", 1];
+  let [page, returnCount] = ["", 0];
   for (const piece of formatMetrics(agentMetricsOf(agent))) {
     page += piece;
-    if (!piece.includes('endpoint="a"') || version > 9) continue;
-    const restarted = anEndpoint("a", { process: `run-${version}` });
-    for (const endpoints of [[ENDPOINT_B], [ENDPOINT_B, restarted]])
-      agent.table.apply({ ...aSnapshot(endpoints), version: ++version }, TEST_EPOCH);
+    if (!piece.includes('endpoint="a"') || returnCount > 9) continue;
+    returnCount++;
+    for (const endpoints of [[ENDPOINT_B], [ENDPOINT_B, ENDPOINT_A]])
+      upstreamOf(agent.table).update(endpoints);
   }
   const series = page.match(/^\w.*(?= )/gm) ?? [];
-  expect(version).toBeGreaterThan(1);
+  expect(returnCount).toBeGreaterThan(0);
   expect(series).toEqual([...new Set(series)]);
 });

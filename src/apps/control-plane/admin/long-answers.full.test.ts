@@ -119,3 +119,8 @@ test("no access rule searches all services for each service", () => {
   expect(readCount).toBeGreaterThan(MANY);
   expect(readCount).toBeLessThan(50 * MANY);
 });
+
+test("the callers of all services are listed once, although a rule reads them for each service", () => {
+  const facts = collectMeshFacts(plane, undefined);
+  expect(new Set([facts.callers, facts.callers]).size).toBe(1);
+});

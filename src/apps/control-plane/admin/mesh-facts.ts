@@ -60,6 +60,7 @@ export function collectMeshFacts(
   const services = [...replica.registry.services.values()]
     .filter(({ key }) => !isOnlyExternal(discovery.find(key)))
     .map((one) => serviceFacts(plane, one, measure?.(one)));
+  let allCallers: ServiceCallers[] | undefined;
   let differences: ReturnType<typeof reviewServices> | undefined;
   return {
     cliVersion: server.softwareVersion,
@@ -88,7 +89,8 @@ export function collectMeshFacts(
       return listMaintenance(plane.maintenanceRecords);
     },
     get callers() {
-      return services.map(({ callers }) => callers);
+      allCallers ??= services.map(({ callers }) => callers);
+      return allCallers;
     },
     get callerSupport() {
       differences ??= reviewServices(plane, discovery.views());
