@@ -8,6 +8,9 @@ import type { Row, Setup } from "./row.ts";
 /** The role of a process that runs only for one operation, such as a command. */
 const STARTED = "started";
 
+/** The idle cost is an estimate, which must not erase the cost of a round that had to wait for a core. */
+const MIN_KEPT_SHARE = 0.5;
+
 /** A scene in one size. */
 export interface Side<S> {
   readonly setup: S;
@@ -107,9 +110,10 @@ class SideMeter<S extends Setup> {
     const units = this.#row.run ? count : periodMs / 1_000;
     for (const [i, role] of this.#roles.entries()) {
       const [from, to] = [this.#begun?.usages[i] as Usage, usageOf(this.#processesOf(role))];
+      const usedMs = to.cpuMs - from.cpuMs;
       const idleMs = this.#row.run ? (this.#idleCosts.get(role)?.(periodMs) ?? 0) : 0;
       this.#rounds.getOrInsert(role, []).push({
-        cpuMs: Math.max(0, to.cpuMs - from.cpuMs - idleMs) / units,
+        cpuMs: Math.max(usedMs - idleMs, usedMs * MIN_KEPT_SHARE) / units,
         writtenBytes: (to.writtenBytes - from.writtenBytes) / units,
         memoryBytes: to.memoryBytes,
       });

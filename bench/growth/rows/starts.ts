@@ -1,4 +1,5 @@
 /** Callers that subscribe to all services, from their start until their first requests have succeeded. */
+import { setTimeout as delay } from "node:timers/promises";
 import { Fixture } from "../../../test/support/harness/fixture.ts";
 import type { Server } from "../../processes.ts";
 import { expectAmong } from "../answers.ts";
@@ -8,6 +9,9 @@ import { usageOf } from "../meters.ts";
 import { RHYTHMS, type Row } from "../row.ts";
 import { addressesOf } from "../setup/catalog.ts";
 import type { Mesh } from "../setup/mesh.ts";
+
+/** An agent saves its cache within this time. Without the wait, only the slower start would include that work. */
+const FIRST_SAVE_MS = 2_500;
 
 function start(name: string, untilReady: (mesh: Mesh) => Promise<Server>): Row<Mesh> {
   return {
@@ -24,6 +28,7 @@ function start(name: string, untilReady: (mesh: Mesh) => Promise<Server>): Row<M
             expectAmong(await call(caller.address, service.name), addressesOf(service)),
           ),
         );
+        await delay(FIRST_SAVE_MS);
         return usageOf([caller]);
       } finally {
         await fixture.close();
