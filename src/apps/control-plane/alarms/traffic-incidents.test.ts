@@ -8,6 +8,7 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../../test/support/harness/scratch-folder.ts";
 import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
+import { metricsText } from "../../../../test/support/telemetry/metrics-text.ts";
 import {
   aTrafficReport,
   equalLatencies,
@@ -48,7 +49,7 @@ test("one failing burst fires an alarm that lasts until requests succeed", () =>
   expect(page().alarms.map(({ what }) => what)).toEqual([
     "30 % of requests failed: 30 of 100 within 1s. This last happened 3m ago, and the service counts as recovered after 26 more good requests.",
   ]);
-  expect(metrics()).toMatch(
+  expect(metricsText(metrics())).toMatch(
     /^weir_service_alarm_ratio\{rule="service-errors",service="default\/orders".*\} 0.3$/m,
   );
   call(plane, 26, 0);
@@ -137,7 +138,7 @@ test("the alarm for a rarely called unknown name fires throughout a restart, and
   for (const stepMs of [0, 5_000, 180_000]) {
     clock.advance(stepMs);
     expect(page().alarms).toMatchObject([{ subject: "odrers", isPresent: true }]);
-    expect(metrics()).toContain('weir_service_alarm_ratio{rule="service-unknown"');
+    expect(metricsText(metrics())).toContain('weir_service_alarm_ratio{rule="service-unknown"');
   }
   clock.advance(300_000);
   expect(page().alarms).toEqual([]);
