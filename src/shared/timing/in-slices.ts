@@ -91,7 +91,7 @@ export async function* textInSlices(pieces: Iterable<string>): AsyncGenerator<Te
   yield { text, isLast: true };
 }
 
-/** For work that nobody awaits. The first slice runs at once, and the others on the clock's timers. */
+/** For work that no caller awaits. The first slice runs at once, and the others on the clock's timers. */
 export function runInSlices<Item>(
   clock: Clock,
   items: readonly Item[],
