@@ -130,8 +130,8 @@ describe("files written by earlier commits", () => {
     expect(store.content().revisions).toMatchObject(contents.RESOURCE_CHANGES);
   });
 
-  test("resources and endpoints with a journal, written by commit 58fa55f30, load completely", () => {
-    const folder = copyFixturesToFolder("58fa55f30/policies", "58fa55f30/last-known-good");
+  test("resources and endpoints with a journal, written by commit 054401557, load completely", () => {
+    const folder = copyFixturesToFolder("054401557/policies", "054401557/last-known-good");
     const store = openFileStore(join(folder, "policies"), clock);
     expect(store.content().revisions).toMatchObject(contents.JOURNALED_RESOURCE_CHANGES);
     expect(createEndpointFile(join(folder, "last-known-good"), clock, fail).load()).toMatchObject({
