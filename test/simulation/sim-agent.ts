@@ -68,7 +68,7 @@ export class SimAgent {
   pick(what: number, takesMs: number): void {
     const { plane, process } = this;
     const key = SIM_SERVICE_KEYS[what % SIM_SERVICE_KEYS.length];
-    const upstream = key && plane?.table.entry(key)?.upstream;
+    const upstream = key && plane?.table.use(key);
     if (!upstream || !process.isRunning) return;
     const startedMs = process.clock.nowMs();
     const load = upstream.pick(startedMs, this.#world.randomOf(`requests ${this.name}`), what, []);

@@ -199,14 +199,15 @@ function sendRequests(agent: SimAgent): void {
   const json = entry?.resources?.find(({ kind }) => kind === "Rollout")?.spec;
   if (entry === undefined || json === undefined || !agent.process.isRunning) return;
   const spec = JSON.parse(json) as RolloutSpec;
-  if (spec.percent === undefined) return;
+  const upstream = agent.plane?.table.use(SERVICE);
+  if (spec.percent === undefined || upstream === undefined) return;
   const nowMs = agent.process.clock.nowMs();
   for (const role of ROLES.slice(0, spec.percent === 100 ? 1 : 2)) {
     const load = loadOf(agent, spec, role);
     const startedMs = nowMs - (role === "fresh" && spec.to["version"] === SLOW ? 100 : 10);
     for (let n = 0; load !== undefined && n < REQUESTS_A_SECOND; n++) {
-      entry.upstream.begin(load, startedMs);
-      entry.upstream.end(load, "success", startedMs, nowMs);
+      upstream.begin(load, startedMs);
+      upstream.end(load, "success", startedMs, nowMs);
     }
   }
 }
