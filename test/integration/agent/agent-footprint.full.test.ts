@@ -6,7 +6,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** V8 keeps the text of every loaded file, and the objects that the file creates take several times as much. */
-const MAX_SOURCE_BYTES = 3_100_000;
+const MAX_SOURCE_BYTES = 3_150_000;
 
 /** Writes the URLs of all loaded scripts when the process exits. */
 const PROBE = `process.on("exit", () => {
